@@ -204,7 +204,7 @@ async fn start(home: Home) -> anyhow::Result<Running> {
 
 /// Starts the workers, unless this machine was replaced. Fails with [`BeginAnew`] if a takeover gets its keys promptly.
 async fn start_work(
-    node: &Node,
+    node: &Arc<Node>,
     tasks: &mut JoinSet<anyhow::Result<()>>,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
@@ -222,7 +222,7 @@ async fn start_work(
 
 /// Starts the tasks that are restarted if they panic. Those in [`Running::tasks`] end the process instead, because Raft
 /// and the follower cannot resume halfway.
-fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
+fn start_workers(node: &Arc<Node>, stop: CancellationToken) -> anyhow::Result<()> {
     let (supervisor, archive, member) = (&node.site.supervisor, &node.archive, &node.member);
     if let Some(exporter) = Exporter::new(&node.config, node.home.root())? {
         let progress = node.audit_export.clone();
@@ -278,6 +278,7 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
     supervisor.spawn("address announcement", member, tessera_member::addresses::publish);
     supervisor.spawn("site proposal", member, tessera_member::sites::propose);
     supervisor.spawn("protocol activation", member, tessera_member::activation::run);
+    supervisor.spawn("privacy set-up", node, tessera_services::internal::switch_on_strict_privacy);
     supervisor.spawn("search index", archive, |archive| tessera_archive::query::build_index(archive).map(anyhow::Ok));
     supervisor.spawn("scrubbing", archive, |archive| scrubbing::scrub(archive).map(anyhow::Ok));
     supervisor.spawn("damage report", archive, |archive| scrubbing::name_damages(archive).map(anyhow::Ok));

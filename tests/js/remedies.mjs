@@ -50,6 +50,9 @@ for (const [problem, user, expected] of [
   [{ code: 'disclosure.holder_unreachable' }, DOCTOR, 'retry'],
   [{ code: 'policy.lookup_denied' }, { ...DOCTOR, lacksEncounter: false }, 'encounter emergency'],
   [{ code: 'policy.lookup_denied' }, NURSE, 'doctor'],
+  [{ code: 'policy.look_budget_used' }, DOCTOR, 'colleague code'],
+  [{ code: 'policy.foreign_patient_id' }, NURSE, 'colleague code'],
+  [{ code: 'disclosure.opted_out' }, DOCTOR, 'lift emergency'],
   [{ code: 'of.a_later_release' }, DOCTOR, 'retry emergency'],
   [{ code: 'of.a_later_release' }, { ...DOCTOR, isOwn: true }, 'retry'],
 ]) assert.equal(remediesFor(problem, user).join(' '), expected, JSON.stringify([problem, user]));

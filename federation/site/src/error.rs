@@ -34,7 +34,7 @@ use crate::features::monthly_report::MonthlyReportError;
 use crate::features::orders::OrderError;
 use crate::features::overview::OverviewError;
 use crate::features::peer_review::PeerReviewError;
-use crate::features::policy::PolicyError;
+use crate::features::policy::{Objection, PolicyError};
 use crate::features::recognition::RecognitionError;
 use crate::features::registration::RegistrationError;
 use crate::features::reports::ReportError;
@@ -227,7 +227,7 @@ impl SiteError {
             Self::Account(error) => error.into(),
             Self::Algorithm(error) => error.into(),
             Self::Document(error) => error.into(),
-            Self::Policy(error) => error.into(),
+            Self::Policy(error) => Objection::of_error(error).map_or_else(|| error.into(), Objection::code),
             Self::Sensitivity(error) => error.into(),
             Self::Encounter(error) => error.into(),
             Self::BreakGlass(error) => error.into(),
@@ -265,6 +265,7 @@ impl SiteError {
             AlgorithmError::VARIANTS,
             DocumentError::VARIANTS,
             PolicyError::VARIANTS,
+            &Objection::ALL.map(Objection::code),
             SensitivityError::VARIANTS,
             EncounterError::VARIANTS,
             BreakGlassError::VARIANTS,

@@ -3,12 +3,18 @@
 use std::sync::Arc;
 
 use crate::Site;
+pub use crate::features::accounts::confirmation::second_person_of_look;
 pub use crate::features::film::accesses::{AccessLog, LoggedAccess, read_accesses, unconfirmed_hospitals};
 pub use crate::features::leases::{LEASE_MS, Leases, LookKind, Opened, Opening};
 pub use crate::features::orders::authorship::{Answer, Author, Limit, Save};
+pub use crate::features::policy::kinds::DocumentKind;
+pub use crate::features::policy::revisions::{Edit, Revision, Revisions};
 pub use crate::features::screening::versions::{Versions, order_versions, referral_versions};
+pub use crate::features::sensitivity::proposals::{RuleProposal, RuleProposals, propose_rules};
 pub use crate::idleness::{Busy, Idleness};
-pub use crate::site::look_wiring::{HospitalDay, LookReview, Looks, UserDay, looks};
+pub use crate::site::look_wiring::{
+    Founder, HospitalDay, LookReview, Looks, StrictPrivacy, UserDay, looks, strict_privacy,
+};
 use crate::supervisor::Supervisor;
 pub use crate::text::checkout::read_from_checkout;
 

@@ -79,6 +79,7 @@ pub mod research_texts;
 pub mod restrictions;
 pub mod results;
 pub mod retention;
+mod rule_proposals;
 pub mod safety;
 pub mod screening;
 mod screening_versions;

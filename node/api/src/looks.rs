@@ -1,8 +1,9 @@
-//! The access that a privacy officer should question.
+//! The access that a privacy officer should question, and the second person whom stricter privacy may require for it.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::access::SecondPerson;
 use crate::operation::operations;
 
 operations! {
@@ -11,16 +12,31 @@ operations! {
         /// List the users' looks that have no reason, and the hospitals that opened unusually many patients.
         #[http(Get "/access-reviews", Audit)]
         async fn access_review() -> AccessReview;
+
+        /// Have a colleague admit the caller's looks at one patient for 24 hours.
+        ///
+        /// It overcomes the errors `policy.look_budget_used` and `policy.foreign_patient_id`.
+        #[http(Post "/look-confirmations", Patients, NoContent)]
+        async fn confirm_look(body: LookConfirmation) -> ();
     }
 }
 
-/// Both lists are newest first.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LookConfirmation {
+    pub patient: String,
+    pub second_person: SecondPerson,
+}
+
+/// Users and hospitals are newest first.
 #[derive(Serialize, ToSchema)]
 pub struct AccessReview {
     /// Of the last 14 days.
     pub users: Vec<SelfDeclaredAccess>,
     /// Of today and the three days before.
     pub hospitals: Vec<UnusualVolume>,
+    /// While stricter privacy is on: the hospitals' nodes that have not said that they enforce it.
+    pub nodes_not_enforcing: Vec<String>,
 }
 
 /// The patients whom a user looked at in one day, without a visit, order, case or referral.

@@ -4,6 +4,7 @@ use tessera_api::checks::CheckResult;
 use tessera_base::home::Home;
 
 use crate::checks::{Report, machine};
+pub use crate::setup::privacy::switch_on_strict_privacy;
 
 /// Checks that the system clock is not behind the node's last write.
 pub fn check_clock(home: &Home) -> Vec<CheckResult> {

@@ -9,7 +9,7 @@ use super::{Dir, PATIENT, PURPOSE};
 const DOCUMENT: &str = "national-rules, provincial-rules, federation-rules, site-rules, access-settings, catalogue, \
                         accreditation, recognition-settings, national-quality-rules, alliance-quality-rules, \
                         site-quality-rules, expert-roster, consultation-settings, hosting, lookup-allowances, \
-                        signature-trust, directory or regulator-scopes";
+                        signature-trust, directory, regulator-scopes or privacy-settings";
 const SITE: &str = "Site ID, on a node with several sites [default: the first]";
 const VISIBILITY: &str =
     "What other sites find in the ledger: open, existence-only (that this site has a study) or hidden";

@@ -132,6 +132,35 @@ fn a_doctor_who_opens_thirty_strangers_alerts_both_hospitals() {
     }
 }
 
+#[test]
+fn stricter_privacy_needs_a_colleague_for_another_hospitals_patient_id() {
+    let federation = pair_with_study();
+    let (holder, requester) = (&federation.nodes[A], &federation.nodes[B]);
+    let core = Client::new_user(holder, "it", &["--role", "administrator"]);
+    let settings = json!({"name": "privacy-settings", "text": "strict_privacy = true\n"});
+    assert_eq!(core.post("/api/v1/policy-proposals", &settings).json()["state"], "in-force");
+    federation.settle();
+
+    let li = physician(requester, "li");
+    let history = || li.post("/api/v1/patients/history", &json!({"patient": PATIENT}));
+    assert_eq!(history().code(), "policy.foreign_patient_id");
+    let admin = Client::new_user(requester, "it", &["--role", "administrator"]);
+    admin.post("/api/v1/users", &json!({"name": "nurse", "roles": ["nurse"], "password": PASSWORD})).json();
+    let confirm = |password: &str| {
+        let confirmation = json!({"patient": PATIENT, "second_person": {"name": "nurse", "password": password}});
+        li.post("/api/v1/look-confirmations", &confirmation)
+    };
+    assert_eq!(confirm("a wrong password").code(), "break_glass.wrong_second_person");
+    assert_eq!(history().code(), "policy.foreign_patient_id");
+    assert_eq!(confirm(PASSWORD).status, 204);
+    assert_eq!(rows(&li).len(), 1);
+
+    let officer = Client::new_user(holder, "officer", &["--role", "privacy-officer"]);
+    wait_until("both nodes to state that they enforce it", WORK_DEADLINE, || {
+        (officer.get("/api/v1/access-reviews").json()["nodes_not_enforcing"] == json!([])).then_some(())
+    });
+}
+
 fn a_rules_file_reads_the_same_however_it_was_saved_and_applies_without_a_restart(federation: &Federation) {
     let (holder, requester) = (&federation.nodes[A], &federation.nodes[B]);
     federation.allow(A, B, PATIENT);

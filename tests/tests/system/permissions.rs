@@ -20,6 +20,7 @@ const AUDIT: &str = "privacy-officer administrator";
 const API: &[(&str, &str)] = &[
     (PUBLIC, "GET /session, POST /session, GET /session/oidc, GET /session/oidc/callback, POST /setup/account"),
     (PATIENTS, "GET /sites, POST /patients/search, POST /patients/history, POST /patients/history/changes"),
+    (PATIENTS, "POST /look-confirmations"),
     (CONSENTS, "POST /screenings/search, POST /screenings/patient, GET /screenings/{id}, PUT /screenings/{id}/answers"),
     ("physician radiologist technologist nurse token", "PUT /screenings/{id}/contrast, POST /screenings/{id}/review"),
     ("physician radiologist", "GET /patient-referrals/{id}/screening, PUT /patient-referrals/{id}/screening"),
@@ -127,7 +128,7 @@ const API: &[(&str, &str)] = &[
          GET /research/projects/{id}/studies, GET /research/projects/{id}/manifest, \
          POST /research/projects/{id}/acknowledgement, POST /research/safe-private-projects",
     ),
-    (AUDIT, "GET /flagged-uses, GET /access-reviews"),
+    (AUDIT, "GET /flagged-uses, GET /access-reviews, GET /sensitivity-proposals"),
     ("privacy-officer", "GET /research/applications/{id}/texts, POST /research/applications/{id}/texts"),
     ("privacy-officer", "GET /research/applications, POST /research/applications/{id}/decision"),
     ("regulator administrator", "GET /oversight/reports, POST /oversight/reports"),

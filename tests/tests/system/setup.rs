@@ -110,6 +110,9 @@ fn three_hospitals_reach_a_recognised_study_over_http() {
     b.post(&format!("/contracts/{}/agreement", text(&contract["contract"])), json!({})).json();
     a.await_unmet("contracts", &[]);
     recognise(&scratch, &a, &c);
+
+    let privacy = || c.post("/policies/text", json!({"name": "privacy-settings"})).json();
+    await_value("stricter privacy", privacy, |it| text(&it["text"]).contains("strict_privacy = true"));
 }
 
 fn recognise(scratch: &Scratch, holder: &Hospital, orderer: &Hospital) {

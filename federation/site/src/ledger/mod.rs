@@ -4,6 +4,7 @@ mod approvers;
 mod changes;
 mod directory;
 mod groups;
+mod privacy;
 mod pruned;
 pub(crate) mod quota;
 mod regulators;
@@ -26,6 +27,7 @@ use tessera_storage::engine::View;
 
 pub use changes::{AccessChanges, Changes};
 pub use directory::ForeignRecord;
+pub(crate) use privacy::PrivacySettings;
 pub use pruned::PrunedEntries;
 pub use regulators::RegulatorScope;
 pub(crate) use regulators::Scopes;
@@ -57,6 +59,7 @@ pub struct Ledger {
     members: Mutex<Option<Arc<directory::Members>>>,
     directories: versions::Versions<Directory>,
     scopes: versions::Versions<Scopes>,
+    privacy: versions::Versions<PrivacySettings>,
 }
 
 impl Ledger {
@@ -74,6 +77,7 @@ impl Ledger {
             members: Mutex::default(),
             directories: versions::Versions::default(),
             scopes: versions::Versions::default(),
+            privacy: versions::Versions::default(),
         }
     }
 

@@ -21,6 +21,7 @@ impl Site {
         setup.store.open_journal(&setup.ports.runtime)?;
         let merged = prepare(&mut setup)?;
         let this = Self::open_services(setup)?;
+        super::look_wiring::connect_budget(&this);
         for site in &merged {
             Startup::finish(&this.base.store, &this.exchange.consultations.cases.writer, site)?;
         }

@@ -62,6 +62,7 @@ use crate::features::identity::{Links, Reconciler};
 use crate::features::launch::Launches;
 use crate::features::leases::{LOOK, LOOKS_REPORTED, Leases, Renewals};
 use crate::features::liveness::CONTACTS;
+use crate::features::looks::{CODE_CHECK, answer_code_check};
 use crate::features::messages::Messages;
 use crate::features::monthly_report::MonthlyReports;
 use crate::features::orders::{Orders, Repeats};
@@ -84,6 +85,7 @@ use crate::features::screening::Screening;
 use crate::features::sensitivity::Sensitivity;
 use crate::features::staff_names::{STAFF_NAMES, StaffNames};
 use crate::features::statistics::Statistics;
+use crate::features::strict_privacy::StrictPrivacy;
 use crate::features::tallies::Tallies;
 use crate::features::teaching::Teaching;
 use crate::features::teaching::wire::TEACHING;
@@ -345,6 +347,7 @@ impl Site {
             supervisor.spawn("de-identification", &self.exchange.copies, Copies::run);
             supervisor.spawn("recall", &self.exchange.recalls, Recalls::run);
             supervisor.spawn("look report", &self.exchange.inbox.leases, Leases::run);
+            supervisor.spawn("privacy statement", &look_wiring::strict_privacy(self), StrictPrivacy::run);
             supervisor.spawn("teaching", &self.exchange.teaching, Teaching::run);
             supervisor.spawn("message delivery", &self.exchange.messages, Messages::run);
             if !self.base.results.destinations().is_empty() {
@@ -458,6 +461,10 @@ impl Site {
             SiteRequest::Deliver(question) if question.topic == LOOKS_REPORTED => {
                 let inbox = &self.exchange.inbox;
                 inbox.answer(from, &question, async { inbox.leases.reports.answer(&question) }).await
+            }
+            SiteRequest::Deliver(question) if question.topic == CODE_CHECK => {
+                let answer = async { answer_code_check(&self.consent.codes, &question) };
+                self.exchange.inbox.answer(from, &question, answer).await
             }
             SiteRequest::Deliver(it) if it.topic == CONTACTS => self.base.completeness.liveness.answer(),
             SiteRequest::Deliver(message) => {

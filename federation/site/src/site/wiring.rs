@@ -291,6 +291,7 @@ impl LookupServices {
         });
         let gate = LookupGate {
             looks,
+            judge: Default::default(),
             policy: base.policy.clone(),
             encounters: base.encounters.clone(),
             input: identity.input.clone(),

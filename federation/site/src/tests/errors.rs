@@ -269,6 +269,8 @@ const CODES: &[&str] = &[
     "peer_review.not_found",
     "peer_review.nothing_to_draw",
     "peer_review.nothing_to_rectify",
+    "policy.foreign_patient_id",
+    "policy.look_budget_used",
     "policy.lookup_denied",
     "policy.unloadable",
     "portal.busy",

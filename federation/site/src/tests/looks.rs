@@ -26,12 +26,12 @@ fn resident_number(person: u32) -> String {
     format!("{digits}{}", &"10X98765432"[sum..=sum])
 }
 
-fn resident(person: u32) -> Identifier {
+pub(super) fn resident(person: u32) -> Identifier {
     identifier(&format!("resident:{}", resident_number(person)))
 }
 
 /// Hospital A has an old study of each person, under the resident ID number.
-fn world_with(persons: u32) -> World {
+pub(super) fn world_with(persons: u32) -> World {
     let world = World::with_study();
     for person in 1..=persons {
         let patient_id = (100 + person).to_string();
@@ -42,7 +42,7 @@ fn world_with(persons: u32) -> World {
     world
 }
 
-fn doctor(node: &Node) -> Caller {
+pub(super) fn doctor(node: &Node) -> Caller {
     node.new_user_at(node.site_id().as_str(), "li.wei", Role::Physician)
 }
 
@@ -51,7 +51,7 @@ fn look_up(node: &Node, user: &Caller, patient: &Identifier) {
     assert!(!history.studies.is_empty());
 }
 
-fn open_encounter(node: &Node, by: &Caller, patient: &Identifier) {
+pub(super) fn open_encounter(node: &Node, by: &Caller, patient: &Identifier) {
     let patient = patient.reveal_command_form();
     let clinician = Some("li.wei".into());
     let request = OpenEncounter { patient, clinician, is_notice_given: true, ..OpenEncounter::default() };
@@ -80,7 +80,7 @@ fn examine(world: &World, node: &Node, booking: &Booking) {
 }
 
 /// The number of patients in each row of the privacy officer's list.
-fn listed(node: &Node) -> Vec<usize> {
+pub(super) fn listed(node: &Node) -> Vec<usize> {
     let review = ok(looks(node).review(&node.signed_in("officer", Role::LegalOfficer)));
     review.users.iter().map(|row| row.patients.len()).collect()
 }
@@ -89,7 +89,7 @@ fn alerts(node: &Node) -> Vec<&'static str> {
     looks(node).findings(&node.caller()).unwrap().iter().map(|finding| finding.code).collect()
 }
 
-fn pass_days(world: &World, days: u64) {
+pub(super) fn pass_days(world: &World, days: u64) {
     world.executor.advance(days * DAY_MS);
     world.commit();
 }
@@ -101,7 +101,6 @@ fn a_doctor_who_declares_encounters_with_strangers_is_listed_and_alerts_at_the_e
     for person in 1..=8 {
         let node = &world[B];
         assert!(alerts(node).is_empty());
-        assert!(looks(node).is_self_declared(&snooper, &resident(person)).unwrap());
         node.load_rows(&[&format!("SITEB,{person},resident,{}", resident_number(person))]);
         open_encounter(node, &snooper, &identifier(&format!("hospital:SITEB/{person}")));
         look_up(node, &snooper, &resident(person));
@@ -110,11 +109,9 @@ fn a_doctor_who_declares_encounters_with_strangers_is_listed_and_alerts_at_the_e
     ok(world[B].base.store.sync());
     world.restart(B);
     assert_eq!(alerts(&world[B]), USER_ALERT);
-    assert_eq!(looks(&world[B]).self_declared_today(&snooper).unwrap(), 8);
 
     pass_days(&world, 3);
     assert_eq!(alerts(&world[B]), USER_ALERT);
-    assert_eq!(looks(&world[B]).self_declared_today(&snooper).unwrap(), 0);
     pass_days(&world, 1);
     assert!(alerts(&world[B]).is_empty());
     assert_eq!(listed(&world[B]), [8]);
@@ -123,8 +120,9 @@ fn a_doctor_who_declares_encounters_with_strangers_is_listed_and_alerts_at_the_e
 }
 
 #[test]
-fn a_townships_normal_day_leaves_no_entry_and_no_alert() {
+fn a_townships_normal_day_leaves_no_entry_and_no_alert_and_reaches_no_budget() {
     let world = world_with(24);
+    world.enact_privacy("strict_privacy = true");
     let node = &world[CLINIC];
     let doctor = doctor(node);
     // The morning's patients are all registered before the first is examined.
@@ -133,7 +131,6 @@ fn a_townships_normal_day_leaves_no_entry_and_no_alert() {
         waiting.push(register(node, &doctor, person, ""));
         open_encounter(node, &doctor, &resident(person));
         look_up(node, &doctor, &resident(person));
-        assert!(!looks(node).is_self_declared(&doctor, &resident(person)).unwrap());
     }
     assert!(listed(node).is_empty());
     waiting.iter().for_each(|booking| examine(&world, node, booking));
@@ -141,7 +138,6 @@ fn a_townships_normal_day_leaves_no_entry_and_no_alert() {
     for person in 13..=24 {
         look_up(node, &doctor, &resident(person));
         open_encounter(node, &doctor, &resident(person));
-        assert_eq!(looks(node).self_declared_today(&doctor).unwrap(), 1);
         examine(&world, node, &register(node, &doctor, person, ""));
     }
     // The registrations expire after a week.

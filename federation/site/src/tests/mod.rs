@@ -76,6 +76,7 @@ mod sensitive;
 mod shared_node;
 mod shares;
 mod statistics;
+mod strict_privacy;
 mod subjects;
 mod succession;
 mod supervisor;

@@ -177,9 +177,20 @@ export const ACCESS_TEXT = {
   saveReview: ['Save the review', '提交复核'],
   selfDeclared: ['Self-declared access', '无就诊依据的调阅'],
   selfDeclaredHelp: [
-    'In the last 14 days, these users looked at patients who have no visit, order, case or referral here. A patient leaves the list once such a record arrives.',
-    '近 14 天内，以下用户调阅的患者在本院没有就诊、申请单、会诊或转诊记录。有了相应记录后，该患者会自动移出列表。',
+    'In the last 14 days, these users looked at, or tried to look at, patients who have no visit, order, case or referral here. A patient leaves the list once such a record arrives.',
+    '近 14 天内，以下用户调阅或试图调阅的患者在本院没有就诊、申请单、会诊或转诊记录。有了相应记录后，该患者会自动移出列表。',
   ],
+  lookConfirmationHelp: [
+    'A physician, technologist or nurse of this hospital confirms that you need this patient’s studies. Both names are recorded for the privacy officer.',
+    '请本院另一位医师、技师或护士确认您确需调阅该患者的检查。两人的姓名都会记录，供隐私保护专员核查。',
+  ],
+  lookCodeHelp: ['The hospital that holds the images issues the code, and must be reachable now.', '授权码由影像所在医院开具，输入后将向该院核实。'],
+  lookCodeUnconfirmed: [
+    'The hospital that issues this code has not confirmed it. Check the code and its terms, or have a colleague confirm.',
+    '开具医院未能确认该授权码。请核对授权码、用途和天数，或请同事确认。',
+  ],
+  notEnforcing: ['These nodes do not enforce stricter privacy yet', '以下节点尚未执行严格隐私保护'],
+  notEnforcingHelp: ['They run release 0.4, or have been offline since it was switched on.', '这些节点仍在运行 0.4 版，或在开启该设置后一直未联网。'],
   unusuallyMany: ['Unusually many', '人数异常'],
   patientsLookedAt: ['Patients: {count}', '{count} 名患者'],
   unusualVolumes: ['Unusual access by other hospitals', '外院异常调阅'],

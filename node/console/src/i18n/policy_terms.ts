@@ -21,6 +21,7 @@ export const POLICY_TERMS = {
     'signature-trust': ['Signature certificates', '签名证书名单'],
     directory: ['Directory', '机构名录'],
     'regulator-scopes': ["Regulators' scopes", '监管范围'],
+    'privacy-settings': ['Privacy settings', '隐私保护设置'],
   },
   level: {
     national: ['National', '国家级'],

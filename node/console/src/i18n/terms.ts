@@ -209,7 +209,7 @@ export const TERMS = {
     research: ['Research project', '科研项目'],
     teaching: ['Teaching case', '教学病例'],
     export_approval: ['Approval of a bulk export', '批量导出审批'],
-    warning_acknowledged: ['Warning acknowledged', '确认敏感信息提示'],
+    warning_acknowledged: ['Privacy confirmation', '隐私保护确认'],
     order_changed: ['Examination registered or changed', '检查登记与变更'],
     settings_changed: ['Settings changed', '修改节点设置'],
     contract_changed: ['Contract changed', '变更共享协议'],

@@ -1,11 +1,12 @@
-//! The review of self-declared access, and its check.
+//! The review of self-declared access, its checks, and the confirmation of a look.
 
 use std::sync::Arc;
 
 use tessera_api::Result;
-use tessera_api::internal::{AccessReview, LookApi, SelfDeclaredAccess, UnusualVolume};
+use tessera_api::access::SecondPerson;
+use tessera_api::internal::{AccessReview, LookApi, LookConfirmation, SelfDeclaredAccess, UnusualVolume};
 use tessera_policy::Identifier;
-use tessera_site::internal::{HospitalDay, UserDay, looks};
+use tessera_site::internal::{HospitalDay, UserDay, looks, second_person_of_look, strict_privacy};
 
 use super::{Context, Node};
 use crate::checks::Probe;
@@ -16,7 +17,11 @@ impl Node {
         let node = Arc::downgrade(self);
         Probe::new("access", move |all| {
             let Some(node) = node.upgrade() else { return };
-            all.check("access", || Ok(looks(&node.site).findings(&node.operations.caller())?));
+            all.check("access", || {
+                let mut findings = looks(&node.site).findings(&node.operations.caller())?;
+                findings.extend(strict_privacy(&node.site).finding()?);
+                Ok(findings)
+            });
         })
     }
 }
@@ -40,6 +45,15 @@ impl LookApi for Context {
         Ok(AccessReview {
             users: review.users.into_iter().map(of_user).collect(),
             hospitals: review.hospitals.into_iter().map(of_hospital).collect(),
+            nodes_not_enforcing: strict_privacy(self.site()).nodes_not_enforcing()?,
         })
+    }
+
+    async fn confirm_look(&self, body: LookConfirmation) -> Result<()> {
+        let SecondPerson { name, password, code } = body.second_person;
+        let sign_in = &self.site().users.sign_in;
+        let second_person = second_person_of_look(sign_in, &self.caller, &name, password.into(), code);
+        let patient = self.operations.patient(&body.patient);
+        Ok(looks(self.site()).confirm(&self.caller, &patient, second_person).await?)
     }
 }

@@ -13,7 +13,8 @@ use tessera_federation::wire::v2::{DocumentVersion, Scope};
 use tessera_policy::{Decision, Purpose, Role};
 use tessera_site::features::disclosure::SupposedUser;
 use tessera_site::features::governance::{DocumentError, Standing, short_id};
-use tessera_site::features::policy::{Change, Draft, PolicyDocument};
+use tessera_site::features::policy::{Change, PolicyDocument};
+use tessera_site::internal::{DocumentKind, Edit, Revision, Revisions};
 use tessera_site::text::Message;
 use tessera_site::{in_english, message};
 
@@ -23,11 +24,10 @@ use super::{InvalidField, Operations, joined, parse_field};
 /// Beyond this, the diff is correct but not minimal.
 const DIFF_TIME_MAX: std::time::Duration = std::time::Duration::from_millis(200);
 
-fn document_named(name: &str) -> Result<PolicyDocument, InvalidField> {
-    let known = || joined(PolicyDocument::all().map(PolicyDocument::name), ", ");
-    name.trim()
-        .parse()
-        .map_err(|_| InvalidField::new("name", message!("unknown document {name}; use {}", known()).carried()))
+fn document_named(name: &str) -> Result<DocumentKind, InvalidField> {
+    let known = || joined(DocumentKind::all().map(DocumentKind::name), ", ");
+    DocumentKind::named(name.trim())
+        .ok_or_else(|| InvalidField::new("name", message!("unknown document {name}; use {}", known()).carried()))
 }
 
 pub(super) fn site_named(site: Option<&str>) -> Result<Option<SiteId>, InvalidField> {
@@ -47,6 +47,10 @@ pub fn policies_used(versions: &[DocumentVersion]) -> Vec<PolicyUsed> {
 }
 
 pub(super) fn outcome(change: &Change) -> PolicyOutcome {
+    revision_outcome(&Revision::of(change))
+}
+
+fn revision_outcome(change: &Revision) -> PolicyOutcome {
     let (state, approvals_missing) = match change.proposal.map(|(_, standing)| standing) {
         None => (ProposalState::Valid, 0),
         Some(Standing::Proposed { approvals_missing }) => (ProposalState::Proposed, approvals_missing),
@@ -86,7 +90,7 @@ fn ruling(decision: Decision) -> Ruling {
 impl PolicyApi for Operations {
     fn list_policies(&self) -> Result<PolicyOverview> {
         let (base, caller, mut documents) = (&self.site.base, self.caller(), Vec::new());
-        for document in PolicyDocument::all() {
+        for document in DocumentKind::all() {
             let sites = base.config.sites.iter().map(|site| &site.id).filter(|site| caller.may_see(site.as_str()));
             for site in sites.take(if document.is_per_site() { usize::MAX } else { 1 }) {
                 documents.push(self.document_shown(document, site)?);
@@ -107,7 +111,8 @@ impl PolicyApi for Operations {
     }
 
     fn policy_text(&self, query: PolicyQuery) -> Result<PolicyText> {
-        let (editor, document) = (&self.site.access.policies, document_named(&query.name)?);
+        let editor = self.revisions();
+        let document = document_named(&query.name)?;
         let subject = self.answer(editor.subject(&self.caller(), document, site_named(query.site.as_deref())?))?;
         let in_force = self.site.base.documents.in_force(&subject)?.as_ref().map_or(0, Document::number);
         let version = query.version.unwrap_or(in_force);
@@ -117,8 +122,8 @@ impl PolicyApi for Operations {
     }
 
     fn policy_form(&self, edit: policy::PolicyEdit) -> Result<policy::PolicyForm> {
-        let defaults = match document_named(&edit.document.name)? {
-            PolicyDocument::ConsultationSettings => tessera_clinical::consultation::settings::DEFAULT,
+        let defaults = match document_named(&edit.document.name)?.released() {
+            Some(PolicyDocument::ConsultationSettings) => tessera_clinical::consultation::settings::DEFAULT,
             _ => "",
         };
         let text = match edit.proposal {
@@ -134,27 +139,29 @@ impl PolicyApi for Operations {
 
     async fn propose_policy(&self, call: PolicyDraft) -> Result<PolicyOutcome> {
         let PolicyDraft { name, site, text, note, replaces, dry_run } = call;
-        let draft =
-            Draft { document: document_named(&name)?, site: site_named(site.as_deref())?, text, note, replaces };
+        let draft = Edit { document: document_named(&name)?, site: site_named(site.as_deref())?, text, note, replaces };
         // A failed export leaves an empty file, which must not reset the settings.
-        if matches!(draft.document, PolicyDocument::AccessSettings | PolicyDocument::ConsultationSettings)
-            && draft.text.trim().is_empty()
+        if matches!(
+            draft.document.released(),
+            Some(PolicyDocument::AccessSettings | PolicyDocument::ConsultationSettings)
+        ) && draft.text.trim().is_empty()
         {
             return Err(
                 InvalidField::new("text", "the settings are empty; write at least one `key = value` line").into()
             );
         }
-        let (editor, caller) = (&self.site.access.policies, self.caller());
+        let editor = self.revisions();
+        let caller = self.caller();
         let change = if dry_run { editor.check(&caller, &draft) } else { editor.propose(&caller, &draft).await };
-        Ok(outcome(&self.answer(change)?))
+        Ok(revision_outcome(&self.answer(change)?))
     }
 
     async fn approve_policy(&self, id: String) -> Result<PolicyOutcome> {
-        Ok(outcome(&self.answer(self.site.access.policies.approve(&self.caller(), &id).await)?))
+        Ok(revision_outcome(&self.answer(self.revisions().approve(&self.caller(), &id).await)?))
     }
 
     async fn withdraw_policy(&self, id: String) -> Result<PolicyOutcome> {
-        Ok(outcome(&self.answer(self.site.access.policies.withdraw(&self.caller(), &id).await)?))
+        Ok(revision_outcome(&self.answer(self.revisions().withdraw(&self.caller(), &id).await)?))
     }
 
     async fn explain(&self, query: ExplanationQuery) -> Result<Explanation> {
@@ -184,22 +191,27 @@ impl PolicyApi for Operations {
 }
 
 impl Operations {
+    fn revisions(&self) -> Revisions<'_> {
+        Revisions { editor: &self.site.access.policies }
+    }
+
     fn node_names(&self, nodes: &[NodeId]) -> Vec<String> {
         nodes.iter().map(|node| self.site.base.ledger.node_name(node)).collect()
     }
 
     /// Why this node could not use a version or proposal.
-    fn fault_of(&self, name: PolicyDocument, document: &Document) -> Option<String> {
+    fn fault_of(&self, name: DocumentKind, document: &Document) -> Option<String> {
         let text = self.site.base.documents.text(document).map_err(|error| error.to_string());
         text.and_then(|text| name.validate(&text)).err()
     }
 
-    fn document_shown(&self, name: PolicyDocument, site: &SiteId) -> Result<policy::PolicyDocument> {
+    fn document_shown(&self, name: DocumentKind, site: &SiteId) -> Result<policy::PolicyDocument> {
         let (base, subject) = (&self.site.base, name.subject(site));
         let in_force = base.documents.in_force(&subject)?;
-        let is_suspect = match name.governs_access() {
-            true => base.policy.in_force(site).is_err(),
-            false => self.site.quality.standards.fault().is_some(),
+        let is_suspect = match name.released() {
+            Some(released) if released.governs_access() => base.policy.in_force(site).is_err(),
+            Some(_) => self.site.quality.standards.fault().is_some(),
+            None => true,
         };
         let version = |it: Document| PolicyVersion {
             version: it.number(),
@@ -229,7 +241,7 @@ impl Operations {
     }
 
     fn proposal_shown(&self, proposal: &Document) -> Result<Option<PolicyProposal>> {
-        let Some(change) = self.site.access.policies.change_of(proposal) else { return Ok(None) };
+        let Some(change) = self.revisions().of_proposal(proposal) else { return Ok(None) };
         let ledger = &self.site.base.ledger;
         let approvals_missing = self.site.base.documents.approvals_missing(proposal)?;
         let approvers = ledger.approval_lines(&proposal.proposer, &proposal.approvals, approvals_missing)?;

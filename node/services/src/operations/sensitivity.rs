@@ -1,5 +1,6 @@
 //! `tessera sensitive`.
 
+use tessera_api::internal::{ProposedRule, ProposedRules, RuleProposalApi};
 use tessera_api::patient_request::PatientRequest;
 use tessera_api::sensitivity::{
     Classification, ClassifiedStudy, SensitivityApi, SensitivityOverride, SensitivityRule, SensitivityRules,
@@ -7,6 +8,7 @@ use tessera_api::sensitivity::{
 };
 use tessera_api::{Error, Result};
 use tessera_site::features::sensitivity::{self, Class, Rule};
+use tessera_site::internal::{RuleProposal, propose_rules};
 use tessera_site::message;
 
 use super::policy::site_named;
@@ -51,6 +53,16 @@ fn rule_shown(rule: Rule) -> SensitivityRule {
 fn entries(list: &[String]) -> Vec<String> {
     let words = list.iter().flat_map(|entry| entry.split([',', '，', '、', ';', '；', '\n'])).map(str::trim);
     words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
+}
+
+impl RuleProposalApi for Operations {
+    fn propose_rules(&self, site: Option<String>) -> Result<ProposedRules> {
+        let site = site_named(site.as_deref())?;
+        let found = self.answer(propose_rules(&self.site.access.sensitivity, &self.caller(), site))?;
+        let shown = |RuleProposal { rule, matches }| ProposedRule { rule: rule_shown(rule), matches };
+        let proposals = found.proposals.into_iter().map(shown).collect();
+        Ok(ProposedRules { proposals, examined: found.examined, is_partial: found.is_partial })
+    }
 }
 
 impl SensitivityApi for Operations {

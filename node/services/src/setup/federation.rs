@@ -11,10 +11,11 @@ use tessera_consensus::wire::v1::{Genesis, Role, SignedJoin};
 use tessera_federation::wire::v1::{FRESHNESS_LIMIT_MS, RECORDS_KEPT_MS};
 use tessera_member::{Member, founding};
 use tessera_site::features::audit::Action;
+use tessera_site::internal::Founder;
 use tessera_site::message;
 use tessera_site::text::Message;
 
-use super::refused;
+use super::{privacy, refused};
 use crate::node::{Context, Node};
 
 const CORE_SIZES: [usize; 4] = [1, 3, 4, 7];
@@ -90,6 +91,7 @@ fn enter(node: &Node, genesis: &Genesis, role: Role) -> Result<Vec<Message>> {
         return Err(Error::new(Kind::Conflict, "setup.already_joined", "this node already belongs to a federation"));
     }
     node.config.check_announced(role).map_err(|error| refused("setup.no_address", error))?;
+    privacy::mark(&node.home, genesis, if role == Role::Core { Founder::Proposes } else { Founder::Approves })?;
     founding::enter(&node.home, &node.member.secrets, genesis, role, false)?;
     Ok(vec![message!("joined federation {}", genesis.federation_id())])
 }

@@ -6,6 +6,7 @@ mod checks;
 mod contracts;
 mod document;
 mod federation;
+pub(crate) mod privacy;
 mod settings;
 
 use std::fmt::Display;

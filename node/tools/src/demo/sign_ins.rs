@@ -40,7 +40,9 @@ const ACCOUNTS: [(usize, &str, &str, &str); 15] = [
 pub async fn prepare(federation: &mut Federation, root: &Path, mut accounts: Vec<Account>) -> anyhow::Result<String> {
     let patient = std::fs::read_to_string(root.join("phantom/shared_patient"))?.trim().to_owned();
     consent_again(federation, &patient).await?;
-    approve_encounter_access(federation).await?;
+    let access = AccessSettings { encounter_access: true, ..AccessSettings::default() }.to_text_with(true);
+    enact(federation, "access-settings", access).await?;
+    enact(federation, "privacy-settings", "strict_privacy = true\nself_declared_budget = 10\n".to_owned()).await?;
     contract(federation, [B, A], "quality-review").await?;
     let undecided = leave_undecided(federation, root).await?;
     let unread = leave_unread(federation, root).await?;
@@ -72,11 +74,11 @@ pub async fn prepare(federation: &mut Federation, root: &Path, mut accounts: Vec
     super::tour::start(federation, accounts, samples).await
 }
 
-async fn approve_encounter_access(federation: &Federation) -> anyhow::Result<()> {
+async fn enact(federation: &Federation, name: &str, text: String) -> anyhow::Result<()> {
     let draft = PolicyDraft {
-        name: "access-settings".into(),
+        name: name.into(),
         site: None,
-        text: AccessSettings { encounter_access: true, ..AccessSettings::default() }.to_text_with(true),
+        text,
         note: "示例联盟协议".into(),
         replaces: None,
         dry_run: false,
@@ -85,7 +87,7 @@ async fn approve_encounter_access(federation: &Federation) -> anyhow::Result<()>
     await_replication(federation, B, A).await?;
     let approved: PolicyOutcome =
         federation.call(A, api::policy::approve_policy(proposed.id.unwrap_or_default()).by("demo")).await?;
-    anyhow::ensure!(approved.state == ProposalState::InForce, "encounter access was not approved");
+    anyhow::ensure!(approved.state == ProposalState::InForce, "{name} was not approved");
     Ok(())
 }
 

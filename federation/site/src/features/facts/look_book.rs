@@ -1,7 +1,7 @@
 //! Remembers which patients each user has looked at, and whom somebody else has reported as attending a site.
 //!
 //! A reason may arrive after its look, so a look stays here until the review finds one. Both records only serve that
-//! review: a failure to write them refuses nothing, and the audit trail remains the evidence.
+//! review and its budget: a failure to write them refuses nothing, and the audit trail remains the evidence.
 
 use std::sync::{Arc, Mutex};
 
@@ -18,7 +18,9 @@ use crate::{Caller, DAY_MS, Result, lock};
 /// How long a look is kept, and how long before it a reason may lie.
 pub(crate) const WINDOW_DAYS: u16 = 14;
 pub(crate) const WINDOW_MS: u64 = WINDOW_DAYS as u64 * DAY_MS;
-/// Of one user. The oldest makes room.
+/// How long a look counts against the budget of stricter privacy, and how long a second person admits it.
+pub(crate) const BUDGET_MS: u64 = DAY_MS;
+/// Of one user.
 const LOOKS_MAX: usize = 300;
 /// Within this time, a further look or report about one patient is not written.
 const REPEAT_MS: u64 = DAY_MS / 2;
@@ -49,6 +51,8 @@ pub(crate) struct Look {
     pub patient: Identifier,
     /// That one, and the others that the patient was known to have.
     pub identifiers: Vec<Identifier>,
+    /// By a second person.
+    pub is_confirmed: bool,
 }
 
 impl Look {
@@ -96,7 +100,7 @@ impl LookBook {
         let mut identifiers = vec![patient.clone()];
         // Strangers share a placeholder.
         identifiers.extend(known_as.iter().filter(|other| *other != patient && other.defect().is_none()).cloned());
-        Look { at: self.clock.now(), patient: patient.clone(), identifiers }
+        Look { at: self.clock.now(), patient: patient.clone(), identifiers, is_confirmed: false }
     }
 
     /// Remembers a look, unless the patient is known to be attending. It does not wait for the disk.
@@ -113,13 +117,28 @@ impl LookBook {
             return Ok(());
         }
         let _updating = lock(&self.updating);
-        let mut own = self.of_user(&caller.site, &caller.user)?;
+        let own = self.of_user(&caller.site, &caller.user)?;
         if own.looks.iter().any(|known| known.is_of_same_patient(&look) && look.at.0.abs_diff(known.at.0) < REPEAT_MS) {
             return Ok(());
         }
-        own.looks.drain(..own.looks.len().saturating_sub(LOOKS_MAX - 1));
+        self.append(own, look)
+    }
+
+    /// Remembers that a second person has admitted the caller's looks at a patient.
+    pub fn add_confirmed(&self, caller: &Caller, patient: &Identifier, known_as: &[Identifier]) -> Result<()> {
+        let _updating = lock(&self.updating);
+        let own = self.of_user(&caller.site, &caller.user)?;
+        self.append(own, Look { is_confirmed: true, ..self.look_now(patient, known_as) })
+    }
+
+    fn append(&self, mut own: UserLooks, look: Look) -> Result<()> {
+        if own.looks.len() >= LOOKS_MAX {
+            // A flood of looks must not push out those that have used the budget.
+            let is_oldest_spent = look.at.since(own.looks[0].at) >= BUDGET_MS;
+            own.looks.remove(if is_oldest_spent { 0 } else { LOOKS_MAX - 1 });
+        }
         own.looks.push(look);
-        OPEN_LOOKS.write(&self.store, &key(&caller.site, &caller.user), &own).map(drop)
+        OPEN_LOOKS.write(&self.store, &key(&own.site, &own.user), &own).map(drop)
     }
 
     /// Remembers that a site has a reason to look at a patient, which is not the word of the user who looks.

@@ -6,9 +6,10 @@
 use tessera_consensus::SiteId;
 use tessera_federation::policy_site;
 use tessera_federation::wire::v1::{StudyDetails, StudyShown};
-use tessera_policy::{ConsentTerms, Purpose, StudyScope, Uid, VisibilityClass};
+use tessera_policy::{ConsentTerms, Grantee, Purpose, StudyScope, Uid, VisibilityClass};
 
 use crate::features::classification::Class;
+use crate::ledger::PrivacySettings;
 
 /// How much of a study may be shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,8 +38,16 @@ pub(crate) enum Audience {
 struct Restrictions {
     visibility: VisibilityClass,
     is_marked: bool,
-    /// A denial keeps it from the viewer's hospital.
-    is_refused: bool,
+    refusal: Refusal,
+}
+
+/// How far the patient keeps a study from the viewer's hospital.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Refusal {
+    None,
+    Images,
+    /// A general opt-out, under stricter privacy.
+    Description,
 }
 
 fn may_learn(audience: Audience, study: Restrictions) -> Extent {
@@ -46,7 +55,10 @@ fn may_learn(audience: Audience, study: Restrictions) -> Extent {
         (Audience::Party | Audience::Alarm, _) => Extent::Described,
         (_, VisibilityClass::Hidden) => Extent::Nothing,
         (_, VisibilityClass::ExistenceOnly) => Extent::Existence,
-        (Audience::Bystander, VisibilityClass::Open) if study.is_marked || study.is_refused => Extent::Existence,
+        (_, VisibilityClass::Open) if study.refusal == Refusal::Description => Extent::Existence,
+        (Audience::Bystander, VisibilityClass::Open) if study.is_marked || study.refusal == Refusal::Images => {
+            Extent::Existence
+        }
         // A history that showed less of a marked study would betray the mark.
         (_, VisibilityClass::Open) => Extent::Described,
     }
@@ -55,8 +67,8 @@ fn may_learn(audience: Audience, study: Restrictions) -> Extent {
 impl Class {
     /// What may be learnt of one of this node's studies, apart from its patient's denials.
     pub(crate) fn extent_for(&self, audience: Audience) -> Extent {
-        let study = Restrictions { visibility: self.visibility, is_marked: !self.marks.is_empty(), is_refused: false };
-        may_learn(audience, study)
+        let is_marked = !self.marks.is_empty();
+        may_learn(audience, Restrictions { visibility: self.visibility, is_marked, refusal: Refusal::None })
     }
 
     /// Whether the study may be described to somebody who has not asked for it.
@@ -65,23 +77,38 @@ impl Class {
     }
 }
 
+/// Whether a denial keeps all studies from all hospitals, even for treatment.
+pub(crate) fn is_general_opt_out(denial: &ConsentTerms) -> bool {
+    *denial.grantee() == Grantee::AllTreatingSites
+        && *denial.studies() == StudyScope::All
+        && denial.purposes().covers(Purpose::Treatment)
+}
+
 /// One hospital's view of one patient's records in the ledger.
 pub(crate) struct SiteView {
     site: SiteId,
     /// What the patient's denials keep from that hospital.
     refused: Vec<StudyScope>,
+    /// The patient has a general opt-out, and privacy is strict.
+    withholds_descriptions: bool,
 }
 
 impl SiteView {
     /// `denials` are the patient's that are in force. Those count that concern treatment or recognition at `site`.
-    pub fn new<'a>(site: &SiteId, denials: impl IntoIterator<Item = &'a ConsentTerms>) -> Self {
+    pub fn new<'a>(
+        site: &SiteId,
+        denials: impl IntoIterator<Item = &'a ConsentTerms>,
+        privacy: PrivacySettings,
+    ) -> Self {
+        let denials = Vec::from_iter(denials);
+        let withholds_descriptions = privacy.is_strict && denials.iter().copied().any(is_general_opt_out);
         let requester = policy_site(site);
         let applies = |denial: &&ConsentTerms| {
             let covers = |purpose| denial.covers_requester(&requester, purpose) && denial.purposes().covers(purpose);
             covers(Purpose::Treatment) || covers(Purpose::Recognition)
         };
         let refused = denials.into_iter().filter(applies).map(|denial| denial.studies().clone()).collect();
-        Self { site: site.clone(), refused }
+        Self { site: site.clone(), refused, withholds_descriptions }
     }
 
     pub fn refuses_any(&self) -> bool {
@@ -92,18 +119,23 @@ impl SiteView {
         self.refused.contains(&StudyScope::All)
     }
 
-    fn refuses(&self, study: &Uid) -> bool {
-        self.refused.iter().any(|scope| scope.covers(study))
+    /// A record that names no study is refused only with all of them.
+    fn refusal(&self, study: Option<&Uid>) -> Refusal {
+        if self.withholds_descriptions {
+            return Refusal::Description;
+        }
+        let is_refused = match study {
+            Some(study) => self.refused.iter().any(|scope| scope.covers(study)),
+            None => self.refuses_all(),
+        };
+        if is_refused { Refusal::Images } else { Refusal::None }
     }
 
     /// What may be learnt of a record. The hospital is a party to its own.
     pub fn extent(&self, audience: Audience, record: &StudyDetails) -> Extent {
-        let is_refused = match &record.shown {
-            Some(shown) => self.refuses(&shown.study_uid),
-            None => self.refuses_all(),
-        };
+        let refusal = self.refusal(record.shown.as_ref().map(|shown| &shown.study_uid));
         let audience = if record.site == self.site { Audience::Party } else { audience };
-        may_learn(audience, Restrictions { visibility: record.visibility, is_marked: false, is_refused })
+        may_learn(audience, Restrictions { visibility: record.visibility, is_marked: false, refusal })
     }
 
     /// The record's description, if it has one that may be shown.
@@ -113,8 +145,8 @@ impl SiteView {
 
     /// Whether another hospital's open study may be put before somebody who has not asked for it.
     pub fn may_offer(&self, study: &Uid) -> bool {
-        let study =
-            Restrictions { visibility: VisibilityClass::Open, is_marked: false, is_refused: self.refuses(study) };
+        let refusal = self.refusal(Some(study));
+        let study = Restrictions { visibility: VisibilityClass::Open, is_marked: false, refusal };
         may_learn(Audience::Bystander, study) == Extent::Described
     }
 
@@ -142,19 +174,20 @@ mod tests {
 
     #[test]
     fn each_audience_learns_its_extent() {
-        // Visibility, marked, refused; what an enquirer and a bystander learn.
+        // Visibility, marked, refusal; what an enquirer and a bystander learn.
         let table = [
-            (Open, false, false, Described, Described),
-            (Open, true, false, Described, Existence),
-            (Open, false, true, Described, Existence),
-            (Open, true, true, Described, Existence),
-            (ExistenceOnly, false, false, Existence, Existence),
-            (ExistenceOnly, true, true, Existence, Existence),
-            (Hidden, false, false, Nothing, Nothing),
-            (Hidden, true, true, Nothing, Nothing),
+            (Open, false, Refusal::None, Described, Described),
+            (Open, true, Refusal::None, Described, Existence),
+            (Open, false, Refusal::Images, Described, Existence),
+            (Open, true, Refusal::Images, Described, Existence),
+            (Open, false, Refusal::Description, Existence, Existence),
+            (ExistenceOnly, false, Refusal::None, Existence, Existence),
+            (ExistenceOnly, true, Refusal::Images, Existence, Existence),
+            (Hidden, false, Refusal::None, Nothing, Nothing),
+            (Hidden, true, Refusal::Description, Nothing, Nothing),
         ];
-        for (visibility, is_marked, is_refused, enquirer, bystander) in table {
-            let study = Restrictions { visibility, is_marked, is_refused };
+        for (visibility, is_marked, refusal, enquirer, bystander) in table {
+            let study = Restrictions { visibility, is_marked, refusal };
             let audiences = [Audience::Party, Audience::Alarm, Audience::Enquirer, Audience::Bystander];
             let learnt = audiences.map(|audience| may_learn(audience, study));
             assert_eq!(learnt, [Described, Described, enquirer, bystander], "{study:?}");

@@ -10,4 +10,5 @@ pub mod pinned_evidence;
 pub mod reconciliation;
 pub mod restrictions;
 pub mod retention;
+pub(crate) mod strict_privacy;
 pub mod transfers;

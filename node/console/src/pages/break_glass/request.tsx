@@ -3,7 +3,7 @@ import { Form, Input, Radio } from 'antd';
 import { api, call, type Schema } from '../../api/client';
 import { Notice } from '../../components/feedback';
 import { ActionForm, Field } from '../../components/form';
-import { CLINICIANS, PeoplePicker } from '../../components/people';
+import { COLLEAGUE_FIELDS, SecondPersonFields, secondPersonOf, type SecondPersonValues } from '../../components/second_person';
 import { OtherSiteField } from '../../components/site_field';
 import { halfWidth } from '../../format';
 import { useText } from '../../i18n';
@@ -13,25 +13,14 @@ const REASON_CHARS = { min: 2, max: 500 };
 
 export type Emergency = Partial<Pick<Schema['NewBreakGlass'], 'patient' | 'holder' | 'reason'>>;
 
-interface Values extends Required<Emergency> {
+interface Values extends Required<Emergency>, SecondPersonValues {
   method: 'code' | 'colleague';
   code?: string;
-  colleague?: string;
-  password?: string;
-  colleague_code?: string;
 }
 
-function confirmation({ method, code = '', colleague = '', password = '', colleague_code = '' }: Values) {
-  if (method === 'code') return { code: halfWidth(code) };
-  return { second_person: { name: colleague.trim(), password, code: halfWidth(colleague_code) || undefined } };
+function confirmation(values: Values) {
+  return values.method === 'code' ? { code: halfWidth(values.code ?? '') } : { second_person: secondPersonOf(values) };
 }
-
-/** The API has one field for the second person, and the form has three. */
-const COLLEAGUE_FIELDS: Record<string, string> = {
-  'break_glass.invalid_second_person': 'colleague',
-  'break_glass.wrong_second_person': 'password',
-  'break_glass.second_person_code': 'colleague_code',
-};
 
 const fieldOf = ({ code, field }: Schema['Problem']) => COLLEAGUE_FIELDS[code] ?? (field === 'to_site' ? 'holder' : field);
 
@@ -77,15 +66,10 @@ function Confirmation() {
   const form = Form.useFormInstance<Values>();
   const method = Form.useWatch('method', form) ?? form.getFieldValue('method');
   if (method === 'code') return <Field name="code" label="totpCode" required><Input inputMode="numeric" autoComplete="one-time-code" /></Field>;
-  // `new-password` keeps the browser from filling in the signed-in user's own.
   return (
     <>
       <p className="muted form-note">{t('secondPersonHelp')}</p>
-      <div className="pair">
-        <Field name="colleague" label="colleagueName" required><PeoplePicker roles={CLINICIANS} /></Field>
-        <Field name="password" label="colleaguePassword" required><Input type="password" autoComplete="new-password" /></Field>
-      </div>
-      <Field name="colleague_code" label="colleagueCode"><Input inputMode="numeric" /></Field>
+      <SecondPersonFields />
     </>
   );
 }

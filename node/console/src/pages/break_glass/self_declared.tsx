@@ -1,7 +1,7 @@
 // The site's users' looks without a reason, and the hospitals that opened unusually many of its patients.
 import { Tag } from 'antd';
 import { api, BACKGROUND, call } from '../../api/client';
-import { Failure } from '../../components/feedback';
+import { Failure, Notice } from '../../components/feedback';
 import { Person } from '../../components/people';
 import { DataTable, PAGINATION } from '../../components/table';
 import { shownId, useText } from '../../i18n';
@@ -15,6 +15,7 @@ export function SelfDeclared() {
   return (
     <>
       <Failure error={error} retry={refetch} />
+      {!!data?.nodes_not_enforcing.length && <Notice type="info" title={t('notEnforcing')} lines={[data.nodes_not_enforcing.join(', '), t('notEnforcingHelp')]} />}
       {!!data?.hospitals.length && (
         <section className="stack">
           <h2>{t('unusualVolumes')}</h2>

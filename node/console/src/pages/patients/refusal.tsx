@@ -15,6 +15,7 @@ import { english } from '../../i18n/message';
 import { useSession } from '../../session/state';
 import { type Care, CareContext, isNotShared, useCare, wouldEncounterHelp } from './care';
 import { EncounterStatement } from './encounter';
+import { LookConfirmation } from './look_confirmation';
 import { causesOf, DENIED_AT, OPTED_OUT, remediesFor, type Remedy, REVOKED_HERE } from './remedies';
 
 /** Their full sentences ask for a code, where an encounter may do. */
@@ -84,6 +85,7 @@ export function Refusal({ error, source, retry }: { error: unknown; source: Sour
       <RefusalNotice error={error} />
       {has('retry') && <div><Button type="primary" onClick={again}>{t('retry')}</Button></div>}
       {has('encounter') && <EncounterStatement withNotice={problem.code !== 'policy.lookup_denied'} onOpened={again} />}
+      {has('colleague') && <LookConfirmation onConfirmed={again} />}
       {code >= 0 && (
         <details className="remedy" open={code === 0 || care.reliesOnConsent}>
           <summary>{t('remedyCode')}</summary>

@@ -3,7 +3,7 @@ import type { Schema } from '../../api/client';
 import { recognised } from '../../i18n/decode';
 
 /** The simplest comes first. */
-const REMEDIES = ['retry', 'encounter', 'code', 'study-code', 'lift', 'doctor', 'emergency'] as const;
+const REMEDIES = ['retry', 'encounter', 'colleague', 'code', 'study-code', 'lift', 'doctor', 'emergency'] as const;
 export type Remedy = (typeof REMEDIES)[number];
 
 // What this node adds to the holder's `no-basis`, or says without asking it. A refusal carries these messages in English only.
@@ -13,6 +13,9 @@ export const DENIED_AT = 'access.patient_withdrew_consent_at';
 const DENIALS = [DENIED_AT, 'health.denial_in_custody'];
 const BEING_LIFTED = 'access.denial_applies_until_revocation';
 
+/** The errors of stricter privacy, for which emergency access is never suggested. */
+export const SELF_DECLARED = ['policy.look_budget_used', 'policy.foreign_patient_id'];
+
 /** Remedies, and the reason and error codes that each of them overcomes. */
 const TABLE: [Remedy[], string[]][] = [
   [['encounter', 'code', 'emergency'], [
@@ -21,8 +24,9 @@ const TABLE: [Remedy[], string[]][] = [
   ]],
   [['code', 'emergency'], ['grant-revoked', 'sensitive', REVOKED_HERE]],
   [['study-code'], ['hidden', 'identity-conflict']],
-  [['lift', 'emergency'], ['patient-denied']],
+  [['lift', 'emergency'], ['patient-denied', 'disclosure.opted_out']],
   [['encounter', 'doctor', 'emergency'], ['policy.lookup_denied']],
+  [['colleague', 'code'], SELF_DECLARED],
   [['doctor'], ['role-not-allowed']],
   [['retry', 'emergency'], ['stale', 'not-released', 'pacs-unconfirmed', 'pacs-retrieved', 'revision-gone', BEING_LIFTED]],
   // A hospital's own rule may except emergencies, and they do not wait for a corrected study's new record.
@@ -65,6 +69,7 @@ export function remediesFor(problem: Schema['Problem'], it: Situation): Remedy[]
   const isOpen: Record<Remedy, boolean> = {
     retry: true,
     encounter: problem.code === 'policy.lookup_denied' ? it.isTreating : it.lacksEncounter && !it.isRestricted && !it.isOwn,
+    colleague: true,
     code: it.mayEnterCode && !it.isOwn,
     'study-code': it.mayEnterCode && !it.isOwn,
     lift: true,

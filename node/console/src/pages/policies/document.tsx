@@ -9,7 +9,7 @@ import { useVersionName } from '../../components/policy_versions';
 import { DataTable } from '../../components/table';
 import { formatMinute } from '../../format';
 import { useText } from '../../i18n';
-import { Diff } from './diff';
+import { Diff, useLabelled } from './diff';
 import { isClinical } from './formats';
 import { SETTINGS, SettingsSummary } from './settings';
 
@@ -23,13 +23,14 @@ export function usePolicyText({ name, site }: Document, version: number) {
 export function DocumentDialog({ document, onClose }: { document: Document; onClose: () => void }) {
   const { t, term } = useText();
   const versionName = useVersionName();
+  const labelled = useLabelled();
   const [version, setVersion] = useState(document.version);
   const query = usePolicyText(document, version);
   const versions = [...new Set([document.version, ...document.versions.map(it => it.version), 0])];
   const label = (value: number) => (value === document.version ? `${versionName(value)} · ${t('inForce')}` : versionName(value));
   const content = ({ text }: Schema['PolicyText']) =>
     document.name === SETTINGS ? <SettingsSummary text={text} />
-    : text.trim() ? <pre className="source" tabIndex={0}>{text}</pre>
+    : text.trim() ? <pre className="source" tabIndex={0}>{text.split('\n').map(labelled).join('\n')}</pre>
     : <p className="muted">{t(isClinical(document.name) ? 'emptyDocument' : 'noRules')}</p>;
   const changes = ({ diff }: Schema['PolicyText']) => (diff == null ? <p className="muted">{t('noEarlier')}</p> : <Diff text={diff} />);
   const tabs = [

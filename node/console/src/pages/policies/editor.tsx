@@ -13,6 +13,7 @@ import { Diff } from './diff';
 import { type Document, usePolicyText } from './document';
 import { formatOf } from './formats';
 import { GroupTools } from './groups';
+import { PRIVACY_SETTINGS, PrivacyForm } from './privacy_form';
 import { QualityForm } from './quality_form';
 import { parseSettings, SETTINGS, type Settings, SettingsFields, withSettings } from './settings';
 
@@ -37,7 +38,11 @@ interface DraftProps extends Props {
   onCarried: (edit: Edit) => void;
 }
 
-export const formOf = (name: string) => (name === 'consultation-settings' ? ConsultationForm : name.endsWith('-quality-rules') ? QualityForm : undefined);
+export function formOf(name: string) {
+  if (name === 'consultation-settings') return ConsultationForm;
+  if (name === PRIVACY_SETTINGS) return PrivacyForm;
+  return name.endsWith('-quality-rules') ? QualityForm : undefined;
+}
 
 export function Editor(props: Props) {
   const { term } = useText();
@@ -45,7 +50,7 @@ export function Editor(props: Props) {
   const [start, setStart] = useState<Edit>(props.start ?? { version: document.version });
   const query = usePolicyText(document, start.version);
   return (
-    <Dialog title={term('document', document.name)} width={document.name === SETTINGS ? 640 : 1000} onClose={onClose}>
+    <Dialog title={term('document', document.name)} width={[SETTINGS, PRIVACY_SETTINGS].includes(document.name) ? 640 : 1000} onClose={onClose}>
       <Carried edit={start} />
       <Loaded query={query}>{original => <FormOrText key={start.version} {...props} original={original} start={start} onCarried={setStart} />}</Loaded>
     </Dialog>
@@ -124,7 +129,7 @@ function Draft(props: DraftProps) {
           <Input.TextArea className="source" rows={14} wrap="off" spellCheck={false} autoCapitalize="none" />
         </Field>
       )}
-      {!isSettings && !changes && <GroupTools name={name} onEdited={() => setChecked(undefined)} />}
+      {!isSettings && !changes && name !== PRIVACY_SETTINGS && <GroupTools name={name} onEdited={() => setChecked(undefined)} />}
       {isInvalid && <Alert className="form-note" type="error" showIcon title={t('correctNumbers')} />}
       {version > replaces && <Outdated {...props} />}
       {checked && (

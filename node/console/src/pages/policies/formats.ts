@@ -1,5 +1,6 @@
 // The documents of mutual recognition, quality control, consultation and lookup allowances, which are not Cedar rules.
 import type { TextKey } from '../../i18n';
+import { PRIVACY_SETTINGS } from './privacy_form';
 
 interface Format {
   label: TextKey;
@@ -25,4 +26,7 @@ const CLINICAL = new Map<string, Format>([
 
 export const isClinical = (name: string) => CLINICAL.has(name);
 
-export const formatOf = (name: string): Format => CLINICAL.get(name) ?? { label: 'cedarText', help: 'cedarHelp' };
+export function formatOf(name: string): Format {
+  if (name === PRIVACY_SETTINGS) return { label: 'tomlText', help: 'strictPrivacyHelp' };
+  return CLINICAL.get(name) ?? { label: 'cedarText', help: 'cedarHelp' };
+}

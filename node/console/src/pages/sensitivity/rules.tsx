@@ -8,6 +8,7 @@ import { Failure, Loaded, Notice } from '../../components/feedback';
 import { Field, FormDialog } from '../../components/form';
 import { DataTable } from '../../components/table';
 import { useText } from '../../i18n';
+import { ProposedRules } from './proposals';
 
 type Rule = Schema['SensitivityRule'];
 type Rules = Schema['SensitivityRules'];
@@ -67,6 +68,7 @@ export function SensitivityRules() {
                 )],
               ]}
             />
+            <ProposedRules rules={rules} onAccepted={changed} />
             {editing && <RuleDialog rule={editing.rule} rules={rules} onSaved={changed} onClose={() => setEditing(undefined)} />}
           </>
         )}

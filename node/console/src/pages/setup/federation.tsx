@@ -66,6 +66,7 @@ function Founding() {
     <>
       <label className="prose">{t('setupFederationName')}<Input maxLength={40} value={name} onChange={event => setName(event.target.value)} /></label>
       <p>{t('setupFoundHelp')}</p>
+      <p className="muted">{t('setupStrictPrivacy')}</p>
       <ReceiveFiles kind="ticket" isMultiple isIncomplete={!name.trim()} submit="setupFound" action={found} />
     </>
   );

@@ -10,6 +10,7 @@ import { useText } from '../../i18n';
 import { Devices } from '../admin/devices';
 import { Tokens } from '../admin/tokens';
 import { Policies } from '../policies/page';
+import { ProposedRules } from '../sensitivity/proposals';
 import { Backups } from '../storage/backups';
 import { usePolled } from '../storage/polling';
 import { BackupForm, SheetCommands } from './copy';
@@ -60,7 +61,10 @@ export function HttpsStep() {
   );
 }
 
-export const DeviceStep = () => <><SettingsForm settings={DICOM} /><Devices /></>;
+export function DeviceStep() {
+  const { may } = useAbilities();
+  return <><SettingsForm settings={DICOM} /><Devices />{may('audit') && <ProposedRules />}</>;
+}
 
 export function HisStep() {
   const { t } = useText();

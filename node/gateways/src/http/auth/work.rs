@@ -27,6 +27,7 @@ fn of_api(method: &str, path: &[&str]) -> Work {
         ("POST", ["screenings", _] | ["screenings", _, "versions"]) | ("GET" | "PUT", ["screenings", ..]) => {
             Work::Viewing
         }
+        ("POST", ["look-confirmations"]) => Work::Viewing,
         ("GET", ["critical-findings"]) | ("POST", ["patients", "history", "changes"]) => Work::Viewing,
         (_, ["break-glass" | "critical-findings", ..]) => Work::Emergency,
         ("POST", ["consultations", _, "meeting"]) => Work::Other,

@@ -1,6 +1,6 @@
-//! Confirms an emergency with a second factor or a second person. Wrong guesses count towards the lock-out.
+//! Confirms an emergency or a look, with a second factor or a second person. Wrong guesses count towards the lock-out.
 
-use tessera_policy::Confirmation;
+use tessera_policy::{Confirmation, UserId};
 
 use super::directory::key_of;
 use super::hash_queue::Client;
@@ -37,12 +37,28 @@ impl Accounts {
     }
 }
 
+/// Checks the colleague who confirms a look that stricter privacy would refuse.
+pub async fn second_person_of_look(
+    sign_in: &SignIn,
+    caller: &Caller,
+    name: &str,
+    password: Password,
+    code: Option<String>,
+) -> Result<UserId> {
+    let confirmed = sign_in.confirm_by_person(caller, name, password, code).await;
+    if let Err(error) = &confirmed {
+        let detail = message!("second person for a look: {}", error.code());
+        sign_in.accounts.audit.log_change(caller, Action::SignInFailed, Concerning::Nobody, detail).await;
+    }
+    confirmed
+}
+
 impl SignIn {
     pub async fn confirm_emergency(&self, caller: &Caller, proof: EmergencyProof) -> Result<Confirmation> {
         let confirmed = match proof {
             EmergencyProof::Code(code) => self.confirm_by_code(caller, code).await,
             EmergencyProof::SecondPerson { name, password, code } => {
-                self.confirm_by_person(caller, &name, password, code).await
+                self.confirm_by_person(caller, &name, password, code).await.map(Confirmation::SecondPerson)
             }
         };
         if let Err(error) = &confirmed {
@@ -68,7 +84,7 @@ impl SignIn {
         name: &str,
         password: Password,
         code: Option<String>,
-    ) -> Result<Confirmation> {
+    ) -> Result<UserId> {
         let accounts = &self.accounts;
         let key: String = key_of(name).chars().take(2 * tessera_policy::USER_ID_CHARS_MAX).collect();
         if key == key_of(&caller.user) {
@@ -93,9 +109,7 @@ impl SignIn {
         }
         let (user, principal) = (stored.name.clone(), accounts.account(stored).principal);
         match principal.site == caller.site && CARE_ROLES.iter().any(|role| principal.roles.contains(role)) {
-            true => {
-                accounts.admit(Some(&principal.caller()), Work::Emergency).map(|()| Confirmation::SecondPerson(user))
-            }
+            true => accounts.admit(Some(&principal.caller()), Work::Emergency).map(|()| user),
             false => Err(BreakGlassError::InvalidSecondPerson.into()),
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! Accounts are disabled and never deleted, so a node that has required sign-in once always does.
 
-mod confirmation;
+pub(crate) mod confirmation;
 mod departments;
 mod directory;
 mod duties;

@@ -14,7 +14,7 @@ use super::{ConsentError, ConsentRecords, Consents, RevokeConsent};
 use crate::features::audit::Occasion;
 use crate::features::persons::Person;
 use crate::features::provenance::BlockingDenial;
-use crate::features::visibility::SiteView;
+use crate::features::visibility::{SiteView, is_general_opt_out};
 use crate::ledger::Ledger;
 use crate::{Caller, Result};
 
@@ -51,12 +51,17 @@ pub(crate) fn blocking_denials(
     in_force(ledger, person, now).filter(|denial| blocks(&denial.details.terms)).map(BlockingDenial::of).collect()
 }
 
+pub(crate) fn general_opt_outs(ledger: &Ledger, person: &Person, now: UnixMillis) -> Vec<BlockingDenial> {
+    let general = in_force(ledger, person, now).filter(|denial| is_general_opt_out(&denial.details.terms));
+    general.map(BlockingDenial::of).collect()
+}
+
 impl ConsentRecords {
     /// How a site sees a person's records under the denials in force, including those that still wait here.
     pub(crate) fn view_from(&self, site: &SiteId, person: &Person, now: UnixMillis) -> Result<SiteView> {
         let pending = self.pending_denials_under(&person.identifiers)?;
         let recorded = in_force(&self.ledger, person, now).map(|denial| &denial.details);
-        Ok(SiteView::new(site, recorded.chain(&pending).map(|denial| &denial.terms)))
+        Ok(SiteView::new(site, recorded.chain(&pending).map(|denial| &denial.terms), *self.ledger.privacy()?))
     }
 }
 

@@ -36,7 +36,7 @@ pub(crate) use codes::CODES;
 pub use codes::{Codes, IssueCode, IssuedCode};
 pub use deadlines::{Deadlines, RevocationTimes};
 pub use denials::AccessAfterLifting;
-pub(crate) use denials::blocking_denials;
+pub(crate) use denials::{blocking_denials, general_opt_outs};
 pub use desk::OptedOut;
 pub use error::ConsentError;
 pub use grant::{GrantConsent, Submitted};

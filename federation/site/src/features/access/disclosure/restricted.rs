@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use tessera_consensus::SiteId;
 use tessera_federation::retrieve::wire::v1::{RefusalCode, StudyRef};
 use tessera_federation::wire::v2::{LOOKUP_IDENTIFIERS_MAX, OFFERED_MAX, OfferedStudy};
-use tessera_policy::Purpose;
+use tessera_policy::{Identifier, Purpose};
 
 use super::wire::offer_cursor;
 use super::{DisclosureError, FetchStudy, Question, Retrieval};
-use crate::features::audit::{Action, Event};
+use crate::features::audit::{Action, Event, Occasion};
+use crate::features::consent::general_opt_outs;
 use crate::features::persons::Person;
 use crate::features::visibility::SiteView;
 use crate::store::{Cursor, Page, Paging};
@@ -80,7 +81,7 @@ impl Retrieval {
         let encounter = self.encounters.find(caller, &self.input.aliases(&typed)?);
         let (user, patient) = (caller.assertion()?, self.direct.identifiers(patient).await?);
         self.direct.node_of(&caller.site, &holder)?;
-        self.persons.gate.looks.note_look(caller, &typed, &patient);
+        self.persons.admit_direct_look(caller, &typed, &patient).await?;
         let event = (Event::by(caller, Action::DirectLookup), message!("at {holder} for {purpose}"));
         self.persons.log.append_event(caller, event, patient.clone()).await?;
         let has_encounter = encounter.is_some_and(|encounter| encounter.notice.is_some());
@@ -94,7 +95,21 @@ impl Retrieval {
         offered.sort_by_cached_key(cursor);
         offered.dedup_by(|one, other| one.study == other.study);
         offered.truncate(OFFERED_MAX);
+        if offered.is_empty() && after.is_none() {
+            self.refuse_if_opted_out(caller, &typed).await?;
+        }
         Ok(offered)
+    }
+
+    /// Under stricter privacy an opted-out patient's studies look restricted, but no code would open them.
+    async fn refuse_if_opted_out(&self, caller: &Caller, typed: &Identifier) -> Result<()> {
+        if !self.ledger.privacy()?.is_strict {
+            return Ok(());
+        }
+        // Without the index, the holder's empty answer stands.
+        let Ok(person) = Box::pin(self.persons.look_up(caller, typed, Occasion::Consents)).await else { return Ok(()) };
+        let denials = general_opt_outs(&self.ledger, &person, self.clock.now());
+        if denials.is_empty() { Ok(()) } else { Err(DisclosureError::OptedOut { denials }.into()) }
     }
 
     /// A study that no record describes: at the named holder, or else at those with existence-only records.

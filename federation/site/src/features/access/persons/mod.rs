@@ -4,6 +4,7 @@
 //! - [`UnreadableRecords`] remembers records that their author wrote wrongly
 
 mod arrivals;
+mod looks;
 mod person;
 mod unreadable;
 

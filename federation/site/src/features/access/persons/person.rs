@@ -271,7 +271,7 @@ impl Persons {
         // The other lookups are for consents and cases. The site's own studies are open to its users anyway.
         let is_look = used_for != Use::Other || occasion == Occasion::Fetch;
         if is_look && person.found.current().iter().any(|study| study.details.site != caller.site) {
-            self.gate.looks.note_look(caller, typed, &person.identifiers);
+            Box::pin(self.admit_look(caller, typed, &person)).await?;
         }
         let logged = self.log.submit_lookup(caller, occasion, &person.identifiers, person.found.current().len())?;
         Ok((person, logged))

@@ -6,8 +6,8 @@ use tessera_clinical::directory::{group_label, group_name};
 use tessera_consensus::kernel;
 use toml::{Table, Value};
 
-use super::{AccessSettings, Change, PolicyDocument as D};
-use crate::ledger::Ledger;
+use super::{AccessSettings, Change, PolicyDocument as D, Revision};
+use crate::ledger::{Ledger, PrivacySettings};
 use crate::patient_keys::LookupAllowances;
 use crate::text::Message;
 use crate::{Result, message};
@@ -54,6 +54,8 @@ fn label(key: &str) -> Message {
         "assignment_priors" => "opening a third hospital's priors for an assigned reader",
         "encounter_hours_max" => "longest encounter in hours",
         "break_glass_budget" => "unreviewed emergency accesses for each hospital",
+        "strict_privacy" => "stricter privacy",
+        "self_declared_budget" => "patients a day for each user without a visit, order, case or referral",
         "utc_offset_hours" => "hours ahead of UTC",
         "reason" => "reason for a repeat",
         "critical_minutes" => "minutes for telling a critical finding",
@@ -114,6 +116,33 @@ fn compare(path: &[Message], [default, old, new]: [Option<&Value>; 3], lines: &m
     }
 }
 
+/// `None` if one of the texts is not TOML.
+fn changed_settings(defaults: &str, before: &str, after: &str) -> Option<Vec<Message>> {
+    let parsed = [defaults, before, after].map(|text| text.parse::<Table>().ok().map(Value::Table));
+    if parsed.contains(&None) {
+        return None;
+    }
+    let mut lines = Vec::new();
+    compare(&[], parsed.each_ref().map(Option::as_ref), &mut lines);
+    Some(lines)
+}
+
+impl Revision {
+    /// What the document governs, then what changes in it.
+    pub fn briefing(&self, ledger: &Ledger) -> Result<Vec<Message>> {
+        if let Some(change) = self.released() {
+            return change.briefing(ledger);
+        }
+        let mut lines = vec![message!(
+            "the privacy settings change for every hospital: stricter privacy limits looks without a reason, and hides \
+             the details of an opted-out patient's studies"
+        )];
+        let defaults = PrivacySettings::default().to_text();
+        lines.extend(changed_settings(&defaults, &self.before, &self.after).unwrap_or_default());
+        Ok(lines)
+    }
+}
+
 impl Change {
     /// What the document governs, then what changes in it.
     pub fn briefing(&self, ledger: &Ledger) -> Result<Vec<Message>> {
@@ -137,13 +166,7 @@ impl Change {
     }
 
     fn settings(&self, defaults: &str) -> Vec<Message> {
-        let parsed = [defaults, &self.before, &self.after].map(|it| it.parse::<Table>().ok().map(Value::Table));
-        if parsed.contains(&None) {
-            return self.rows();
-        }
-        let mut lines = Vec::new();
-        compare(&[], parsed.each_ref().map(Option::as_ref), &mut lines);
-        lines
+        changed_settings(defaults, &self.before, &self.after).unwrap_or_else(|| self.rows())
     }
 
     fn rows(&self) -> Vec<Message> {

@@ -1,4 +1,4 @@
-//! Changes a governed document. A text is validated where it is proposed, and again wherever it is approved.
+//! Validates the released kinds of governed documents, and offers [`Revisions`] for them in the released types.
 
 use std::sync::Arc;
 
@@ -10,17 +10,16 @@ use tessera_consensus::{Hash, SiteId};
 use tessera_federation::machine::documents::Document;
 use tessera_federation::wire::v2::Subject;
 use tessera_policy::Level;
-use tessera_storage::engine::{Batch, Ticket};
 
 use super::in_force::parse_rules;
 use super::trust::Trust;
-use super::{AccessSettings, PolicyDocument};
-use crate::features::audit::{Action, Audit};
+use super::{AccessSettings, Edit, PolicyDocument, Revision, Revisions};
+use crate::features::audit::Audit;
 use crate::features::former::carried_rules;
 use crate::features::governance::{DocumentError, Documents, Standing, short_id};
 use crate::patient_keys::LookupAllowances;
 use crate::text::Coded;
-use crate::{Caller, Result, SiteConfig, message};
+use crate::{Caller, Result, SiteConfig, SiteError, message};
 
 /// The prohibition that every federation rule base must keep.
 const NO_UNATTENDED_ACCESS: &str = "no-unattended-access";
@@ -66,22 +65,25 @@ pub struct PolicyEditor {
     pub(crate) audit: Arc<Audit>,
 }
 
-/// The same text whichever editor saved it.
-fn normalised(text: &str) -> String {
-    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n").replace('\t', "    ");
-    format!("{}\n", text.trim_end())
+/// An approver must be able to see all of the text.
+pub(super) fn require_visible(text: &str) -> Result<(), String> {
+    let is_invisible = |c: char| c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    match text.split('\n').position(|line| line.contains(is_invisible)) {
+        Some(line) => {
+            Err(message!("line {}: remove the control character; save the file as plain text", line + 1).carried())
+        }
+        None => Ok(()),
+    }
+}
+
+fn released(revision: &Revision) -> Result<Change> {
+    revision.released().ok_or_else(|| SiteError::inconsistent("the document is of no released kind"))
 }
 
 impl PolicyDocument {
     /// An error is a text for the author.
     pub fn validate(self, text: &str) -> Result<(), String> {
-        // An approver must be able to see all of the text.
-        let is_invisible = |c: char| c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-        if let Some(line) = text.split('\n').position(|line| line.contains(is_invisible)) {
-            return Err(
-                message!("line {}: remove the control character; save the file as plain text", line + 1).carried()
-            );
-        }
+        require_visible(text)?;
         let worded = |parsed: Result<(), LineError>| parsed.map_err(|error| error.coded().carried());
         let level = match (self, self.level()) {
             (_, Some(level)) => level,
@@ -136,8 +138,7 @@ impl PolicyEditor {
     }
 
     /// Also refuses a key that is newer than the active protocol, since an older node could not load the document.
-    fn validate(&self, document: PolicyDocument, text: &str) -> Result<()> {
-        document.validate(text).map_err(DocumentError::InvalidText)?;
+    pub(super) fn check_against_ledger(&self, document: PolicyDocument, text: &str) -> Result<()> {
         if document == PolicyDocument::Directory {
             self.check_directory(text)?;
         }
@@ -161,82 +162,43 @@ impl PolicyEditor {
         Ok(())
     }
 
+    const fn revisions(&self) -> Revisions<'_> {
+        Revisions { editor: self }
+    }
+
     /// Validates a draft, and changes nothing.
     pub fn check(&self, caller: &Caller, draft: &Draft) -> Result<Change> {
-        if !draft.document.is_per_site() {
-            self.require_whole_node(caller)?;
-        }
-        let (document, after) = (draft.document, normalised(&draft.text));
-        let subject = self.subject(caller, document, draft.site.clone())?;
-        let newest = self.documents.newest(&subject)?;
-        if draft.replaces.is_some_and(|edited| edited != newest) {
-            return Err(DocumentError::Outdated { newest }.into());
-        }
-        self.validate(document, &after)?;
-        if matches!(document, PolicyDocument::SignatureTrust) {
-            let sites = Vec::from_iter(self.documents.ledger.hospitals()?.into_iter().map(|it| it.id));
-            Trust::check_draft(&after, &sites).map_err(DocumentError::InvalidText)?;
-        }
-        // A version that is not even text must still be replaceable.
-        let before = self.text(document, &subject, newest).unwrap_or_default();
-        Ok(Change { document, subject, replaces: newest, before, after, proposal: None })
+        released(&self.revisions().check(caller, &Edit::of(draft))?)
     }
 
     pub async fn propose(&self, caller: &Caller, draft: &Draft) -> Result<Change> {
-        let change = self.check(caller, draft)?;
-        if change.before == change.after {
-            return Err(DocumentError::Unchanged.into());
-        }
-        let (subject, audited) = (change.subject.clone(), |id: &Hash| self.audited(caller, "proposed", &change, id));
-        let proposed = self.documents.propose_with(subject, change.replaces, &change.after, &draft.note, audited).await;
-        self.finish(change, proposed).await
+        released(&self.revisions().propose(caller, &Edit::of(draft)).await?)
     }
 
     /// What an open proposal would change. `None` for a proposal of another feature's document.
     pub fn change_of(&self, proposal: &Document) -> Option<Change> {
-        let (subject, replaces) = (proposal.header.subject.clone(), proposal.header.replaces);
-        let document = PolicyDocument::needing_approval(&subject)?;
-        let before = self.text(document, &subject, replaces).unwrap_or_default();
-        let after = self.documents.text(proposal).unwrap_or_default();
-        Some(Change { document, subject, replaces, before, after, proposal: None })
+        self.revisions().of_proposal(proposal)?.released()
     }
 
     pub async fn approve(&self, caller: &Caller, id: &str) -> Result<Change> {
-        let (proposal, change) = self.open_proposal(caller, id)?;
-        // Unlike the displayed text, this fails for bytes that are no text.
-        self.validate(change.document, &self.documents.text(&proposal)?)?;
-        let batch = self.audited(caller, "approved", &change, &proposal.id)?;
-        let standing = self.documents.vote(&proposal, true, batch).await;
-        self.finish(change, standing.map(|standing| (proposal.id, standing))).await
+        self.require_released(caller, id)?;
+        released(&self.revisions().approve(caller, id).await?)
     }
 
     pub async fn withdraw(&self, caller: &Caller, id: &str) -> Result<Change> {
-        let (proposal, change) = self.open_proposal(caller, id)?;
-        let batch = self.audited(caller, "withdrew", &change, &proposal.id)?;
-        let standing = self.documents.vote(&proposal, false, batch).await;
-        self.finish(change, standing.map(|standing| (proposal.id, standing))).await
+        self.require_released(caller, id)?;
+        released(&self.revisions().withdraw(caller, id).await?)
     }
 
-    fn open_proposal(&self, caller: &Caller, id: &str) -> Result<(Document, Change)> {
-        self.require_whole_node(caller)?;
-        let proposal = self.documents.proposal(id)?;
-        let change =
-            self.change_of(&proposal).ok_or_else(|| DocumentError::ProposalNotFound(short_id(&proposal.id)))?;
-        Ok((proposal, change))
+    fn require_released(&self, caller: &Caller, id: &str) -> Result<()> {
+        let (proposal, revision) = self.revisions().open_proposal(caller, id)?;
+        match revision.document.released() {
+            Some(_) => Ok(()),
+            None => Err(DocumentError::ProposalNotFound(short_id(&proposal.id)).into()),
+        }
     }
 
-    fn require_whole_node(&self, caller: &Caller) -> Result<()> {
+    pub(super) fn require_whole_node(&self, caller: &Caller) -> Result<()> {
         if self.config.hides_sites_from(caller) { Err(DocumentError::SharedNode.into()) } else { Ok(()) }
-    }
-
-    fn audited(&self, caller: &Caller, verb: &str, change: &Change, id: &Hash) -> Result<Batch> {
-        let detail = message!("{verb} {} version {} ({})", change.document.name(), change.replaces + 1, short_id(id));
-        self.audit.batch(caller, Action::PolicyChanged, &detail)
-    }
-
-    /// Waits for the audit record, also of a change that is still pending.
-    async fn finish(&self, change: Change, outcome: Result<(Hash, Standing)>) -> Result<Change> {
-        self.audit.durable(Ticket::ZERO).await?;
-        Ok(Change { proposal: Some(outcome?), ..change })
     }
 }

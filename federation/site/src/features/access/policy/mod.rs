@@ -12,8 +12,11 @@ mod directory;
 mod editor;
 mod groups;
 mod in_force;
+pub(crate) mod kinds;
+mod look_limits;
 mod lookup_gate;
 mod regulator_scopes;
+pub(crate) mod revisions;
 mod settings;
 pub(crate) mod trust;
 
@@ -25,7 +28,10 @@ use tessera_policy::{FEDERATION_DEFAULT, Level, NEUTRAL_LEVEL, Reason};
 
 pub use editor::{Change, Draft, PolicyEditor};
 pub use in_force::{InForce, Policy};
+pub(crate) use kinds::DocumentKind;
+pub(crate) use look_limits::{CodedGrant, LookJudge, Objection};
 pub use lookup_gate::LookupGate;
+pub(crate) use revisions::{Edit, Revision, Revisions};
 pub use settings::AccessSettings;
 
 use self::trust::Trust;

@@ -5,6 +5,7 @@
 //!
 //! Rules and overrides stay at the site. A change decides requests at once, before the ledger shows it.
 
+pub(crate) mod proposals;
 mod service;
 
 pub use service::{ClassifiedStudy, Sensitivity};

@@ -86,6 +86,12 @@ impl Classifier {
         Ok(found)
     }
 
+    /// Tells whether a rule, which need not be the site's, matches a study.
+    pub(crate) fn matcher(&self, study: &StudyRecord) -> Result<impl Fn(&Rule) -> bool + use<>> {
+        let attributes = self.attributes(study)?;
+        Ok(move |rule: &Rule| rule.matches(&attributes))
+    }
+
     pub(crate) fn visibility(&self, study: &StudyRecord) -> Result<VisibilityClass> {
         Ok(self.classify(study)?.class.visibility)
     }

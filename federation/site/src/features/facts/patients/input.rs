@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use tessera_consensus::SiteId;
 use tessera_federation::history;
 use tessera_policy::{Defect, Identifier, IdentifierKind, Issuer};
 
@@ -116,6 +117,21 @@ impl PatientInput {
 
     fn is_of_other_site(&self, site: &LocalSite, issuer: &Issuer) -> bool {
         self.issuer_of(site) != *issuer && self.config.sites.iter().any(|other| self.issuer_of(other) == *issuer)
+    }
+
+    /// Whether an identifier is a patient ID that another hospital has issued. A shared issuer's is everybody's.
+    pub(crate) fn is_foreign_patient_id(&self, site: &SiteId, typed: &Identifier) -> Result<bool> {
+        if typed.kind().is_person_wide() || self.is_shared(typed.issuer().as_str()) {
+            return Ok(false);
+        }
+        let issuers = &self.identities.issuers;
+        let own_issuer = self.issuer_of(self.config.site_or_default(site.as_str()));
+        let meant = self.meanings(typed)?;
+        let issuer = meant.first().unwrap_or(typed).issuer();
+        let is_own = *issuer == own_issuer
+            || issuers.is_scoped_to(site.as_str(), issuer)
+            || issuers.former_site(issuer) == Some(site.as_str());
+        Ok(!is_own)
     }
 
     /// The patient ID of one of this archive's studies, as it can be typed.

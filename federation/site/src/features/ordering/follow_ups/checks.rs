@@ -145,7 +145,9 @@ impl FollowUps {
             check.lacks.insert(Lack::InDoubt);
             return Ok(Some((check, None)));
         }
-        let view_from = |site: &SiteId| SiteView::new(site, denials.iter().map(|denial| &denial.details.terms));
+        let privacy = *self.ledger.privacy()?;
+        let terms = || denials.iter().map(|denial| &denial.details.terms);
+        let view_from = |site: &SiteId| SiteView::new(site, terms(), privacy);
         let view = view_from(&it.site);
         let is_restricted = person
             .found

@@ -19,6 +19,7 @@ use super::{Candidate, CheckGap, OrderChecks, PriorStudy};
 use crate::Result;
 use crate::features::persons::{Awaited, Gap, Person};
 use crate::features::visibility::SiteView;
+use crate::ledger::PrivacySettings;
 
 /// An examination that has been performed, as if it were being ordered.
 pub(crate) struct PastOrder {
@@ -132,7 +133,7 @@ impl OrderChecks {
         Ok(studies)
     }
 
-    /// The ordering site's view under the denials that were in force then.
+    /// The ordering site's view under the denials that were in force then. Only the node itself has it.
     fn view_then(&self, order: &PastOrder, person: &Person) -> Result<SiteView> {
         let mut denials = Vec::new();
         for it in &person.found.consents {
@@ -144,7 +145,7 @@ impl OrderChecks {
                 denials.push(terms);
             }
         }
-        Ok(SiteView::new(&order.site, denials))
+        Ok(SiteView::new(&order.site, denials, PrivacySettings::default()))
     }
 
     /// The studies that were recognisable for an item, or might have been.
@@ -156,7 +157,7 @@ impl OrderChecks {
         let item = Vec::from_iter(self.standards.catalogue()?.value.item(code).cloned());
         let site = OrderingSite::at(&self.policy, &order.site, order.before)?;
         // A refused study stays a candidate here, because it makes the answer unknown.
-        let view = SiteView::new(&order.site, []);
+        let view = SiteView::new(&order.site, [], PrivacySettings::default());
         let mut candidates = self.judge((&site, order.day), &item, &view, person, &[], describe)?;
         candidates.retain(|it| it.obstacles.iter().all(|it| it.is_uncertainty()));
         Ok(candidates)

@@ -1,6 +1,10 @@
 //! Finds the access that a privacy officer should question: the site's users' looks without a reason, and other
 //! hospitals that open unusually many of its patients. Both count distinct patients by the federation's calendar day.
+//!
+//! Under stricter privacy, [`Budget`] also limits the looks without a reason.
 
+mod budget;
+mod codes;
 mod hospitals;
 mod reasons;
 mod users;
@@ -11,6 +15,8 @@ use std::sync::Arc;
 use tessera_clinical::Day;
 use tessera_consensus::{SiteId, UnixMillis};
 
+pub(crate) use budget::Budget;
+pub(crate) use codes::{CODE_CHECK, answer_code_check};
 pub use hospitals::HospitalDay;
 pub use users::UserDay;
 

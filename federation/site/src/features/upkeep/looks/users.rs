@@ -9,7 +9,7 @@ use tessera_policy::Identifier;
 
 use super::reasons::Standing;
 use super::{ALERT_DAYS, Looks};
-use crate::features::look_book::{Look, UserLooks, is_accountable};
+use crate::features::look_book::{Look, UserLooks};
 use crate::{Caller, Result};
 
 /// Of one user in a day. An honest user has a few: patients who left unexamined, or came only for advice.
@@ -28,9 +28,9 @@ pub struct UserDay {
 }
 
 /// A look, and the day from which it is self-declared.
-type Declared<'a> = (&'a Look, Day);
+pub(super) type Declared<'a> = (&'a Look, Day);
 
-fn distinct_patients(looks: &[&Look]) -> Vec<Identifier> {
+pub(super) fn distinct_patients(looks: &[&Look]) -> Vec<Identifier> {
     let is_first = |position: usize| looks[..position].iter().all(|other| !other.is_of_same_patient(looks[position]));
     (0..looks.len()).filter(|position| is_first(*position)).map(|position| looks[position].patient.clone()).collect()
 }
@@ -41,35 +41,21 @@ fn unless_disk_full(deleted: Result<()>) -> Result<()> {
 }
 
 impl Looks {
-    /// Whether the caller's look at a patient would now count as self-declared. It blocks.
-    pub fn is_self_declared(&self, caller: &Caller, patient: &Identifier) -> Result<bool> {
-        if !is_accountable(caller) {
-            return Ok(false);
-        }
-        let mut own = self.book.of_user(&caller.site, &caller.user)?;
-        let look = self.book.look_now(patient, &self.orders.input.aliases(patient)?);
-        own.looks.push(look.clone());
-        Ok(self.judge(&own)?.declared.iter().any(|(declared, _)| **declared == look))
-    }
-
-    /// The number of patients at whom the caller has taken a self-declared look today. It blocks.
-    pub fn self_declared_today(&self, caller: &Caller) -> Result<usize> {
-        let own = self.book.of_user(&caller.site, &caller.user)?;
-        let today = self.today();
-        let rows = self.rows(&own, self.judge(&own)?.declared);
-        Ok(rows.iter().find(|row| row.day == today).map_or(0, |row| row.patients.len()))
-    }
-
     pub(super) fn user_days(&self, caller: &Caller) -> Result<Vec<UserDay>> {
         let mut rows = Vec::new();
         for own in self.book.of_all_users()?.iter().filter(|own| caller.may_see(own.site.as_str())) {
-            let Judged { declared, settled } = self.judge(own)?;
-            unless_disk_full(self.book.remove(&own.site, &own.user, &settled))?;
-            rows.extend(self.rows(own, declared));
+            rows.extend(self.rows(own, self.settle(own)?));
         }
         unless_disk_full(self.book.delete_old_attendances())?;
         rows.sort_by_key(|row| (Reverse(row.day), Reverse(row.patients.len()), row.user.clone()));
         Ok(rows)
+    }
+
+    /// Forgets the looks that have a reason or have expired, and returns the self-declared ones, oldest first.
+    pub(super) fn settle<'a>(&self, own: &'a UserLooks) -> Result<Vec<Declared<'a>>> {
+        let Judged { declared, settled } = self.judge(own)?;
+        unless_disk_full(self.book.remove(&own.site, &own.user, &settled))?;
+        Ok(declared)
     }
 
     fn judge<'a>(&self, own: &'a UserLooks) -> Result<Judged<'a>> {
