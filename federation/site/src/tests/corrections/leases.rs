@@ -149,6 +149,19 @@ fn the_holder_is_asked_once_a_lease_for_each_user_and_its_ledger_does_not_grow()
 }
 
 #[test]
+fn the_holder_hears_once_of_each_kind_of_look_within_a_lease() {
+    let scene = fetched();
+    for kind in [LookKind::Report, LookKind::View, LookKind::Export] {
+        for _ in 0..2 {
+            assert!(scene.look(Viewer::User(&scene.nurse()), kind));
+            scene.report_looks();
+        }
+    }
+    let actions = Vec::from_iter(scene.audited_looks().into_iter().map(|(_, action)| action));
+    assert_eq!(actions, [Action::ReportRead, Action::View, Action::Export]);
+}
+
+#[test]
 fn a_rule_against_one_title_closes_the_copy_only_to_that_title_and_to_devices() {
     let mut scene = fetched();
     let rule = r#"@id("rest") permit (principal, action, resource);

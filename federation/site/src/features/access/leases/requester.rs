@@ -77,10 +77,8 @@ struct LeaseState {
     confirmed_on: UnixMillis,
     /// Until when the holder is not asked again after it gave no decision.
     paused_until: UnixMillis,
-    /// Until when a further look counts as the one that the holder has heard of, or will.
-    reported_until: UnixMillis,
-    /// The same for an export.
-    export_reported_until: UnixMillis,
+    /// Until when a further look of each kind counts as the one that the holder has heard of, or will.
+    reported_until: BTreeMap<LookKind, UnixMillis>,
     /// The last look went on without a decision.
     is_unconfirmed: bool,
 }
@@ -93,14 +91,12 @@ impl LeaseState {
     }
 
     fn is_reported(&self, kind: LookKind, now: UnixMillis) -> bool {
-        now < if kind == LookKind::Export { self.export_reported_until } else { self.reported_until }
+        self.reported_until.get(&kind).is_some_and(|until| now < *until)
     }
 
-    fn note_reported(&mut self, kind: LookKind, now: UnixMillis) {
-        self.reported_until = now.plus_ms(LEASE_MS);
-        if kind == LookKind::Export {
-            self.export_reported_until = self.reported_until;
-        }
+    fn note_reported(&mut self, kind: LookKind, until: UnixMillis) {
+        let known = self.reported_until.entry(kind).or_default();
+        *known = until.max(*known);
     }
 }
 
@@ -191,7 +187,7 @@ impl Leases {
         let leases = lock(&self.leases);
         let states = leases.get(copy)?.iter().filter(|(key, _)| is_callers(key));
         let states = states.map(|(_, lease)| lock(&lease.state));
-        let latest = states.max_by_key(|state| state.reported_until)?;
+        let latest = states.max_by_key(|state| state.reported_until.values().max().copied())?;
         latest.is_unconfirmed.then_some(latest.confirmed_on)
     }
 
@@ -262,7 +258,8 @@ impl Leases {
         {
             let until = self.now().plus_ms(left_ms);
             state.confirm(until, decided_on);
-            state.reported_until = state.reported_until.max(until);
+            state.note_reported(LookKind::View, until);
+            state.note_reported(LookKind::Report, until);
         }
         Ok(())
     }
@@ -281,7 +278,7 @@ impl Leases {
     async fn renew(&self, Candidate { key, lease, look, .. }: &Candidate) -> Result<bool> {
         match self.ask(key, look, LOOK_WAIT).await? {
             Reply::Answered(Answer::Refused { .. }) => return Ok(true),
-            Reply::Answered(_) => lock(&lease.state).note_reported(look.kind, self.now()),
+            Reply::Answered(_) => lock(&lease.state).note_reported(look.kind, self.now().plus_ms(LEASE_MS)),
             Reply::Rejected | Reply::OldRelease | Reply::Unreachable => {}
         }
         Ok(false)
@@ -297,7 +294,7 @@ impl Leases {
             return Ok(());
         }
         match self.reports.put(&candidate.key, candidate.look.clone()) {
-            Ok(()) => state.note_reported(candidate.look.kind, self.now()),
+            Ok(()) => state.note_reported(candidate.look.kind, self.now().plus_ms(LEASE_MS)),
             // Care goes on with the images that are here. The next request tries again.
             Err(error) if error.is_disk_full() => self.reports.note_unwritten(),
             Err(error) => return Err(error),

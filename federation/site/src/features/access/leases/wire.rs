@@ -20,7 +20,7 @@ pub(crate) const LOOKS_REPORTED: Topic = Topic(43);
 
 const NAME_CHARS_MAX: usize = 64;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum LookKind {
     View,
     Report,
