@@ -126,12 +126,12 @@ impl PatientInput {
         }
         let issuers = &self.identities.issuers;
         let own_issuer = self.issuer_of(self.config.site_or_default(site.as_str()));
-        let meant = self.meanings(typed)?;
-        let issuer = meant.first().unwrap_or(typed).issuer();
-        let is_own = *issuer == own_issuer
-            || issuers.is_scoped_to(site.as_str(), issuer)
-            || issuers.former_site(issuer) == Some(site.as_str());
-        Ok(!is_own)
+        let is_own = |issuer: &Issuer| {
+            *issuer == own_issuer
+                || issuers.is_scoped_to(site.as_str(), issuer)
+                || issuers.former_site(issuer) == Some(site.as_str())
+        };
+        Ok(!self.meanings(typed)?.iter().any(|meant| is_own(meant.issuer())))
     }
 
     /// The patient ID of one of this archive's studies, as it can be typed.
