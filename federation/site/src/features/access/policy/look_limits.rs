@@ -7,7 +7,8 @@ use tessera_policy::{Identifier, Level, Reason, ReasonCode, RuleId};
 
 use super::PolicyError;
 use crate::features::look_book::Look;
-use crate::{Caller, Result};
+use crate::text::Message;
+use crate::{Caller, Result, message};
 
 /// Why a self-declared look needs the patient's code or a second person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +28,17 @@ impl Objection {
         }
     }
 
+    pub fn message(self) -> Message {
+        match self {
+            Self::BudgetUsed => {
+                message!("the user has reached the limit of patients without a visit, order, case or referral")
+            }
+            Self::ForeignPatientId => {
+                message!("another hospital's patient ID is not enough without a visit, order, case or referral")
+            }
+        }
+    }
+
     /// No rule base gives such a reason, because `no-basis` names no rule there.
     fn reason(self) -> Reason {
         let rule = match self {
@@ -43,7 +55,11 @@ impl Objection {
 
     pub fn of_error(error: &PolicyError) -> Option<Self> {
         let PolicyError::LookupDenied(reasons) = error else { return None };
-        Self::ALL.into_iter().find(|objection| *reasons == [objection.reason()])
+        Self::of_reasons(reasons)
+    }
+
+    pub fn of_reasons(reasons: &[Reason]) -> Option<Self> {
+        Self::ALL.into_iter().find(|objection| reasons == [objection.reason()])
     }
 }
 

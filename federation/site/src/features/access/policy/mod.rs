@@ -38,19 +38,23 @@ use self::trust::Trust;
 use crate::ledger::{Directory, Governed, Ledger, Scopes};
 use crate::message;
 use crate::patient_keys::LookupAllowances;
+use crate::text::Message;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "policy.", serialize_all = "snake_case")]
 pub enum PolicyError {
     #[error("{}", message!("access is refused, because this node cannot load the access policy in force: {_0}"))]
     Unloadable(String),
-    #[error("the access rules do not allow this lookup{}", rules_named(.0))]
+    #[error("{}", denial(.0))]
     LookupDenied(Vec<Reason>),
 }
 
-fn rules_named(reasons: &[Reason]) -> String {
-    let named = |reason: &Reason| Some(format!(" ({} rule {})", reason.level?, reason.rule.as_ref()?));
-    reasons.iter().filter_map(named).collect()
+fn denial(reasons: &[Reason]) -> Message {
+    if let Some(objection) = Objection::of_reasons(reasons) {
+        return objection.message();
+    }
+    let named = |reason: &Reason| Some(message!(" ({} rule {})", reason.level?, reason.rule.as_ref()?));
+    message!("the access rules do not allow this lookup{}", Message::join(reasons.iter().filter_map(named), ""))
 }
 
 /// The numbers are the documents' types in the ledger.
