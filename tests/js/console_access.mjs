@@ -381,6 +381,29 @@ async function lookupRule() {
   await study(page, 'CT').waitFor();
 }
 
-const walks = { policies, classification, encounter, restricted, optOut, desk, withoutQuorum, withoutCore, oversight, lookupRule };
+/** Stricter privacy is on, and admits no look without a reason. */
+async function lookBudget() {
+  const desk = await signIn('desk-c', EN);
+  await go(desk, 'Consents');
+  await search(desk, stranger);
+  await button(desk, 'Issue a code').click();
+  await choose(desk, 'Receiving hospital', 'hospital-a');
+  await button(desk, 'Confirm').click();
+  const code = await desk.locator('.slip .secret').innerText();
+
+  const page = await signIn('doctor-a', ZH);
+  await search(page, stranger);
+  await see(page, '人数已达上限');
+  await page.getByText('凭患者授权码调阅').click();
+  await field(page, '患者授权码').fill(code.slice(0, -1) + (code.endsWith('A') ? 'B' : 'A'));
+  await button(page, '提交授权码并重新申请').click();
+  await see(page, '未能确认该授权码');
+  await capture(page, 'look-budget-zh');
+  await field(page, '患者授权码').fill(code);
+  await button(page, '提交授权码并重新申请').click();
+  await study(page, 'CT').waitFor();
+}
+
+const walks = { policies, classification, encounter, restricted, optOut, desk, withoutQuorum, withoutCore, oversight, lookupRule, lookBudget };
 assert(Object.hasOwn(walks, chosen), `the walks are: ${Object.keys(walks).join(', ')}`);
 await driver.run([walks[chosen]]);

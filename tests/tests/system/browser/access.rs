@@ -20,8 +20,9 @@ const SEATS: [Seat; 6] = [
 ];
 const E: usize = 5;
 
-const ACCOUNTS: [(usize, &str, &str); 10] = [
+const ACCOUNTS: [(usize, &str, &str); 11] = [
     (A, "admin-a", "administrator"),
+    (A, "doctor-a", "physician"),
     (B, "admin-b", "administrator"),
     (C, "desk-c", "registrar"),
     (C, "privacy-c", "privacy-officer"),
@@ -76,6 +77,16 @@ fn create_accounts(federation: &Federation) -> PathBuf {
     federation.scratch.file("setup.json", setup.to_string())
 }
 
+fn refuse_all_self_declared_looks(federation: &Federation) {
+    let settings = federation.scratch.file("privacy.toml", "strict_privacy = true\nself_declared_budget = 0\n");
+    let propose = ["policy", "propose", "privacy-settings", &settings.display().to_string()];
+    let proposed = federation.nodes[A].run(&propose).success().stdout;
+    federation.settle();
+    let id = proposed.split_whitespace().last().expect("an ID");
+    federation.nodes[B].run(&["policy", "approve", id]).success().says("version 1 is in force");
+    federation.settle();
+}
+
 #[test]
 fn the_console_governs_access_and_breaks_the_glass_without_the_core() {
     let mut federation = Federation::found(&SEATS, &[]);
@@ -108,4 +119,6 @@ fn the_console_governs_access_and_breaks_the_glass_without_the_core() {
     for name in ["oversight", "lookupRule"] {
         walk(name);
     }
+    refuse_all_self_declared_looks(&federation);
+    walk("lookBudget");
 }

@@ -1,6 +1,6 @@
 // One patient's page: who it is, the most relevant report, the decisions to take, and all studies.
 import { useQuery, useQueryClient, type UseQueryResult } from '@tanstack/react-query';
-import { Button, Card, Spin } from 'antd';
+import { Card, Spin } from 'antd';
 import { useEffect, useId, useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, call, problemOf, type Schema } from '../../api/client';
@@ -16,14 +16,13 @@ import { type Orders, useOrders } from '../recognition/orders';
 import { PatientScreening } from '../screening/panels';
 import { type Care, CareContext, useCare } from './care';
 import { EncounterStatement, OpenEncounter } from './encounter';
-import { LookConfirmation } from './look_confirmation';
 import { MovedStudies, useHistoryChanges, useMovedStudies } from './moved';
 import './page.css';
 import { PatientBanner } from './person';
 import { StudyPreview } from './preview';
 import { usePreview } from './preview_state';
-import { CodeEntry } from './refusal';
 import { SELF_DECLARED } from './remedies';
+import { SelfDeclaredRefusal } from './self_declared';
 import { asOffered, isSameStudy, mostRelevant, type Study, studyOf } from './studies';
 import { Timeline } from './timeline';
 import { usePreloadedViewer } from './viewer';
@@ -129,8 +128,11 @@ function Workbench(props: Props & { query: UseQueryResult<History>; moved: Study
   const decided = orders.prompts.flatMap(it => it.decision ?? []);
   const listed = history?.decisions?.filter(({ id }) => !decided.some(it => it.id === id)) ?? [];
   const problem = query.error && problemOf(query.error);
+  const isSelfDeclared = SELF_DECLARED.includes(problem?.code ?? '');
+  // Kept here, because the refusal is unmounted while the lookup is repeated.
+  const [hasTriedCode, setTriedCode] = useState(false);
   const checksOrders = useEnabled()('recognition') || !!given.length;
-  const hasOrders = may('order-checks') && (!!orders.prompts.length || (checksOrders && !problem?.field && !['policy.lookup_denied', ...SELF_DECLARED].includes(problem?.code ?? '')));
+  const hasOrders = may('order-checks') && (!!orders.prompts.length || (checksOrders && !problem?.field && !isSelfDeclared && problem?.code !== 'policy.lookup_denied'));
   return (
     <>
       <PatientBanner patient={patient} own={history?.person} statements={statements}>
@@ -141,7 +143,8 @@ function Workbench(props: Props & { query: UseQueryResult<History>; moved: Study
       <div className={hasOrders ? 'workbench with-orders' : 'workbench'}>
         {hasOrders && <OrderCheck orders={orders} {...showing} />}
         <div className="stack">
-          {query.error ? <LookupFailure error={query.error} retry={query.refetch} /> : !history && <Waiting />}
+          {isSelfDeclared && <SelfDeclaredRefusal error={query.error} retry={query.refetch} hasTriedCode={hasTriedCode} onCodeTried={() => setTriedCode(true)} />}
+          {query.error ? !isSelfDeclared && <LookupFailure error={query.error} retry={query.refetch} /> : !history && <Waiting />}
           {study && <StudyPreview key={study.record} study={study} preview={showing.preview} onShow={choose} />}
           <MovedStudies studies={props.moved} isRevised={props.isRevised} isPartlyWatched={props.isPartlyWatched} onRefresh={query.refetch} />
           {history && <Timeline history={{ ...history, studies }} />}
@@ -189,7 +192,6 @@ function LookupFailure({ error, retry }: { error: unknown; retry: () => unknown 
   const { t } = useText();
   const { may, isTreating } = useAbilities();
   const { code, field } = problemOf(error);
-  if (SELF_DECLARED.includes(code)) return <SelfDeclaredRefusal error={error} retry={retry} />;
   const isDenied = code === 'policy.lookup_denied';
   return (
     <>
@@ -198,32 +200,5 @@ function LookupFailure({ error, retry }: { error: unknown; retry: () => unknown 
       {isDenied && !isTreating && <p className="muted">{t('askTreating')}</p>}
       {!field && may('break-glass') && <p className="muted">{t('breakGlassHint')}</p>}
     </>
-  );
-}
-
-function SelfDeclaredRefusal({ error, retry }: { error: unknown; retry: () => unknown }) {
-  const { t, explain } = useText();
-  const { may } = useAbilities();
-  const [hasTriedCode, setTriedCode] = useState(false);
-  async function retryWithCode() {
-    await retry();
-    setTriedCode(true);
-  }
-  return (
-    <Card>
-      <div className="stack steps">
-        <Notice type="warning" title={explain(problemOf(error))} />
-        <LookConfirmation onConfirmed={retry} />
-        {may('consents') && (
-          <details className="remedy">
-            <summary>{t('remedyCode')}</summary>
-            <p className="muted">{t('lookCodeHelp')}</p>
-            <CodeEntry submit="codeAndAsk" onRecorded={retryWithCode} />
-          </details>
-        )}
-        {hasTriedCode && <Notice type="error" title={t('lookCodeUnconfirmed')} />}
-        <div><Button onClick={() => retry()}>{t('retry')}</Button></div>
-      </div>
-    </Card>
   );
 }
