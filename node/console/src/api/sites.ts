@@ -13,7 +13,9 @@ export function useSites(enabled = true) {
 /** For the desk, whose records outlast the hospitals that made them. */
 export function useLastingNames() {
   const { sites } = useSites();
-  const { data = [] } = useQuery({ queryKey: ['inactive-sites'], queryFn: () => call(api.GET('/sites/inactive')), staleTime: 60_000 });
+  // A request without the permission would be audited as a refused access.
+  const enabled = useAbilities().may('desk');
+  const { data = [] } = useQuery({ queryKey: ['inactive-sites'], queryFn: () => call(api.GET('/sites/inactive')), staleTime: 60_000, enabled });
   return (id: string) => [...sites, ...data].find(site => site.id === id)?.name ?? id;
 }
 

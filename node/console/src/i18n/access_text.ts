@@ -78,10 +78,10 @@ export const ACCESS_TEXT = {
   optOut: ['Opt out', '登记禁止调阅'],
   optOutHelp: [
     'An opt-out overrides consents and encounters until it is lifted here. Break-glass access in an emergency remains possible. '
-      + 'The studies remain listed at other hospitals. To hide one, set it to "Hidden" under "Sensitive studies". '
+      + 'Other hospitals still see that the studies exist, and may see their details. To hide one, set it to "Hidden" under "Sensitive studies". '
       + 'If the patient has used another identity document elsewhere, record it under that number too.',
     '禁止调阅优先于已有授权和就诊登记，直至在本院解除。抢救时的紧急调阅不受此限。'
-      + '外院列表中仍会显示这些检查；如需隐藏，请在“敏感检查”中设为“对外隐藏”。'
+      + '外院仍能看到患者做过检查，也可能看到日期和项目；如需完全隐藏，请在“敏感检查”中设为“对外隐藏”。'
       + '患者如在外院用过其他证件，请用该证件号再登记一次。',
   ],
   optOutPatient: ['Patient: {name}', '患者：{name}'],

@@ -26,7 +26,7 @@ export const SCREENING_TEXT = {
   screeningLocked: ['A clinician entered this, and only a clinician can change it.', '此项由医护人员填写，如需修改请联系医护人员。'],
   screeningRaiseOnly: ['A clinician entered this. You can only report a greater risk.', '此项由医护人员填写，您只能改为风险更高的选项。'],
   screeningDeskNote: ["Your text is added to the clinicians' notes, and does not replace them.", '您填写的内容会附在医护人员的说明之后，不会覆盖原有说明。'],
-  screeningNotesHidden: ["Clinicians' notes and laboratory results are shown only to clinicians.", '医护人员填写的说明和检验结果仅医护人员可见。'],
+  screeningNotesHidden: ["Clinicians' notes and laboratory reports are shown only to clinicians.", '医护人员填写的说明和检验报告仅医护人员可见。'],
   contrastRecord: ['Record contrast', '记录对比剂'],
   contrastGiven: ['Contrast for this examination', '本次对比剂'],
   contrastHistory: ['Contrast records', '对比剂使用记录'],
