@@ -1,7 +1,7 @@
 //! Times what the renewal of a lease adds to opening a working copy: `make bench-lease`.
 
 use serde_json::json;
-use tessera_tests::{A, ALLIANCE, B, Client, Federation, Network, Node, Scratch, curl, objects};
+use tessera_tests::{A, ALLIANCE, B, Client, Federation, Network, Node, Scratch, curl, forward_web_port, objects};
 
 const ROUND_TRIP_MS: u32 = 100;
 const STUDIES: usize = 30;
@@ -34,6 +34,7 @@ fn main() {
     federation.settle();
     federation.allow(A, B, PATIENT);
     let requester = &federation.nodes[B];
+    let _forwarders = forward_web_port(requester, &federation.scratch);
     let [fetcher, colleague] = ["li", "wang"].map(|name| Client::new_user(requester, name, &["--role", "physician"]));
     for number in 1..=STUDIES {
         let request = json!({"study": format!("2.25.{number}"), "patient": PATIENT, "purpose": "treatment"});

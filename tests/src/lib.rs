@@ -48,7 +48,7 @@ pub use federation::{
 pub use files::{Stored, copy_directory, files_below, files_with, flip, largest, put_back, stored_below, stored_with};
 pub use kept::{kept_exactly, registered_once};
 pub use meeting::{MEETING_SEATS, hold_meeting};
-pub use network::{Network, Place};
+pub use network::{Network, Place, forward_web_port};
 pub use node::{Node, Ports, Role, SMALL_DISKS, START_DEADLINE, Seat, WORK_DEADLINE, entries_of, warns};
 pub use orthanc::Orthanc;
 pub use port::free_port;

@@ -13,7 +13,7 @@ use std::process::Command;
 use crate::clients::python_command;
 use crate::node::START_DEADLINE;
 use crate::program::run;
-use crate::{Process, Scratch};
+use crate::{Node, Process, Scratch, tests_folder};
 
 /// A network address (MAC) that nobody has: what is sent there is lost.
 const NOWHERE: &str = "02:00:00:00:00:00";
@@ -182,4 +182,19 @@ fn hold(scratch: &Scratch, number: u8, mut unshare: Command, script: &str) -> (P
     holder.wait_for_log("ready", START_DEADLINE);
     let place = Place { holder: holder.id(), address: Ipv4Addr::new(10, 73, 0, number) };
     (holder, place)
+}
+
+/// Makes a node's web port reachable from outside its network namespace.
+pub fn forward_web_port(node: &Node, scratch: &Scratch) -> [Process; 2] {
+    let (port, socket) = (node.http.to_string(), format!("{}/{}.sock", scratch.path().display(), node.seat.name));
+    let command = |from: &str, to: &str| {
+        let mut command = Command::new("node");
+        command.arg(tests_folder().join("js/forward.mjs")).args([from, to]);
+        command
+    };
+    [("inside", node.beside(command(&socket, &port))), ("outside", command(&port, &socket))].map(|(side, command)| {
+        let mut process = Process::start(&format!("{}-{side}", node.seat.name), scratch.path(), command);
+        process.wait_for_log("listening", START_DEADLINE);
+        process
+    })
 }
