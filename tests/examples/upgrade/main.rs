@@ -264,7 +264,7 @@ fn upgrade_hospitals(
     let (study, patient) = exchange(federation, 1, A, B);
     let date = today();
     store_cts_and_agree_on_review(federation, &date);
-    let mut unconfirmed = String::new();
+    let mut look = None;
     for (number, node) in (0..).zip([A, D, B, C]) {
         if node == C
             && let Some(next_protocol) = next_protocol
@@ -277,13 +277,12 @@ fn upgrade_hospitals(
         let (received, _) = exchange(federation, 20 + number, other, node);
         match node {
             A => {
-                open_copies_without_leases(federation, &sent, &received);
-                unconfirmed = received;
+                look = Some(open_copies_without_leases(federation, &sent, &received));
                 correct_what_an_old_node_fetched(federation, &study, &patient, &date);
             }
             D => while_mixed(federation),
             B => await_recall(federation, &study),
-            _ => await_confirmation(federation, &unconfirmed),
+            _ => look.as_ref().expect("hospital A is upgraded first").await_confirmation(),
         }
         assert_same_state(federation);
         println!("{} is upgraded, and exchanges images with {}", ALLIANCE[node].name, ALLIANCE[other].name);
@@ -319,27 +318,38 @@ fn correct_what_an_old_node_fetched(federation: &Federation, study: &str, patien
     println!("the old node no longer lists a corrected study, and still receives other messages");
 }
 
-fn is_unconfirmed_at_a(federation: &Federation, study: &str) -> bool {
-    let arrival = Client::anonymous(&federation.nodes[A]).get(&format!("/dicom-web/studies/{study}/arrival")).json();
-    assert_eq!(arrival["state"], "complete");
-    arrival["unconfirmed_since"].is_string()
+/// A user of hospital A who has opened a copy of an old holder's study.
+struct UnconfirmedLook {
+    user: Client,
+    study: String,
+}
+
+impl UnconfirmedLook {
+    fn is_confirmed(&self) -> bool {
+        let arrival = self.user.get(&format!("/dicom-web/studies/{}/arrival", self.study)).json();
+        assert_eq!(arrival["state"], "complete");
+        !arrival["unconfirmed_since"].is_string()
+    }
+
+    fn await_confirmation(&self) {
+        wait_until("the upgraded holder to answer the report of the look", WORK_DEADLINE, || {
+            self.is_confirmed().then_some(())
+        });
+        println!("the upgraded holder has heard of the look, and confirms it");
+    }
 }
 
 /// Hospital A is upgraded, and C is not. At each, somebody other than the fetcher opens the other's study.
-fn open_copies_without_leases(federation: &Federation, at_c: &str, at_a: &str) {
-    for (node, study) in [(C, at_c), (A, at_a)] {
-        let opened = Client::anonymous(&federation.nodes[node]).get(&format!("/dicom-web/studies/{study}/metadata"));
+fn open_copies_without_leases(federation: &Federation, at_c: &str, at_a: &str) -> UnconfirmedLook {
+    let user = Client::new_user(&federation.nodes[A], "colleague", &["--role", "physician"]);
+    for (client, study) in [(&Client::anonymous(&federation.nodes[C]), at_c), (&user, at_a)] {
+        let opened = client.get(&format!("/dicom-web/studies/{study}/metadata"));
         assert_eq!(opened.status, 200, "{}", opened.text);
     }
-    assert!(is_unconfirmed_at_a(federation, at_a));
+    let look = UnconfirmedLook { user, study: at_a.to_owned() };
+    assert!(!look.is_confirmed());
     println!("copies open without a lease, and the upgraded node says so");
-}
-
-fn await_confirmation(federation: &Federation, study: &str) {
-    wait_until("the upgraded holder to answer the report of the look", WORK_DEADLINE, || {
-        (!is_unconfirmed_at_a(federation, study)).then_some(())
-    });
-    println!("the upgraded holder has heard of the look, and confirms it");
+    look
 }
 
 fn await_recall(federation: &Federation, study: &str) {
