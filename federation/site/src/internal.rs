@@ -9,6 +9,7 @@ pub use crate::features::leases::{LEASE_MS, Leases, LookKind, Opened, Opening};
 pub use crate::features::orders::authorship::{Answer, Author, Limit, Save};
 pub use crate::features::policy::kinds::DocumentKind;
 pub use crate::features::policy::revisions::{Edit, Revision, Revisions};
+pub use crate::features::recognition::decisions::still_offered;
 pub use crate::features::screening::versions::{Versions, order_versions, referral_versions};
 pub use crate::features::sensitivity::proposals::{RuleProposal, RuleProposals, propose_rules};
 pub use crate::idleness::{Busy, Idleness};

@@ -113,6 +113,7 @@ impl RecognitionServices {
 
         let changes = Arc::new(StudyChanges {
             published: book.published.clone(),
+            copies: disclosure.copies.clone(),
             persons: lookups.persons.clone(),
             validity: disclosure.validity.clone(),
         });

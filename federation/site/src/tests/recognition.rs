@@ -110,7 +110,8 @@ fn an_opt_out_ends_the_prompts_of_the_hospitals_that_it_names_and_leaves_the_his
     let world = World::with_assessed_study();
     let id = patient(1).reveal_command_form();
     let earlier = prompt(&world, B);
-    let (consents, desk) = (&world[A].consent.consents, world[A].caller());
+    let consents = &world[A].consent.consents;
+    let desk = world[A].caller();
     let opted_out = world.while_committing(consents.opt_out(&desk, &id, Some(world[B].site_id()))).unwrap();
     assert!(world[B].recognition.decisions.offered(&earlier).unwrap().is_empty());
 
@@ -127,6 +128,22 @@ fn an_opt_out_ends_the_prompts_of_the_hospitals_that_it_names_and_leaves_the_his
 
     world.revoke(A, opted_out.denial.consent, None).unwrap();
     assert!(check(&world, B, "CT-CHEST").prompt.is_some());
+}
+
+#[test]
+fn a_restart_neither_ends_an_offer_nor_hides_an_opt_out() {
+    for is_refused in [false, true] {
+        let mut world = World::with_assessed_study();
+        let earlier = prompt(&world, B);
+        world.restart(B);
+        if is_refused {
+            let id = patient(1).reveal_command_form();
+            world.while_committing(world[A].consent.consents.opt_out(&world[A].caller(), &id, None)).unwrap();
+        }
+        let decisions = &world[B].recognition.decisions;
+        assert!(decisions.offered(&earlier).unwrap().is_empty(), "without the keys, a refusal is unknown");
+        assert_eq!(ok(crate::internal::still_offered(decisions, &earlier)).is_empty(), is_refused);
+    }
 }
 
 #[test]

@@ -17,6 +17,7 @@ use tessera_site::features::recalls::{Cause, Notice};
 use tessera_site::features::recognition::{
     self, CheckGap, CheckedPart, Choice, NewestStudy, OrderedItem, PriorStudy, RecordedDecision,
 };
+use tessera_site::internal::still_offered;
 use tessera_site::text::{English, Message};
 use tessera_site::{Caller, in_english, message};
 
@@ -117,7 +118,7 @@ impl RecognitionApi for Operations {
         let prompt = self.answer(decisions.find(&caller, &id))?;
         let book = &self.site.recognition.book;
         Ok(PromptStanding {
-            candidates: self.answer(decisions.offered(&prompt))?.len(),
+            candidates: self.answer(still_offered(decisions, &prompt).await)?.len(),
             decisions: self.answer(book.all_decisions(&prompt.id))?.len(),
             performed: self.answer(book.performed_on(&prompt.id))?.is_some(),
             alerts: prompt.alerts.len(),

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use futures::future::{join_all, try_join};
 use tessera_clinical::consultation::Urgency;
-use tessera_federation::RecognitionId;
 use tessera_policy::{Purpose, Role, VisibilityClass};
 
 use super::OrderError;
@@ -82,11 +81,20 @@ impl OrderFollowUp {
     /// The undecided prompts for the caller's own open orders, newest first.
     pub async fn pending_prompts(&self, caller: &Caller) -> Result<Vec<Prompt>> {
         let orders = self.orders.book.listed(&List::of_clinician(caller), |it| it.prompt.is_some() && is_open(it));
-        let mut prompts: Vec<Prompt> = Vec::new();
+        let mut undecided = Vec::new();
         for order in &orders {
             for id in self.orders.book.prompts(order)? {
-                let prompt = self.standing_prompt(caller, order, &id)?;
-                prompts.extend(prompt.filter(|new| prompts.iter().all(|it| it.id != new.id)));
+                let Some(prompt) = self.checks.book.get(&id)? else { continue };
+                if self.checks.book.awaits_decision(&prompt)? {
+                    undecided.push((order, prompt));
+                }
+            }
+        }
+        self.changes.obtain_keys(&Vec::from_iter(undecided.iter().map(|(_, prompt)| prompt))).await;
+        let mut prompts: Vec<Prompt> = Vec::new();
+        for (order, prompt) in undecided {
+            if self.stands(caller, order, &prompt)? && prompts.iter().all(|listed| listed.id != prompt.id) {
+                prompts.push(prompt);
             }
         }
         prompts.sort_by_key(|it| Reverse(it.at));
@@ -99,16 +107,16 @@ impl OrderFollowUp {
         Ok(prompts)
     }
 
-    /// An order's undecided prompt. If none of its studies is as it was offered, the order is checked again instead.
-    fn standing_prompt(&self, caller: &Caller, order: &Order, id: &RecognitionId) -> Result<Option<Prompt>> {
-        let Some(prompt) = self.checks.book.get(id)? else { return Ok(None) };
-        if !self.checks.book.awaits_decision(&prompt)? {
-            return Ok(None);
+    /// Whether to show an undecided prompt. If none of its studies is as it was offered, the order is checked again.
+    fn stands(&self, caller: &Caller, order: &Order, prompt: &Prompt) -> Result<bool> {
+        if !self.changes.unchanged(prompt)?.is_empty() {
+            return self.orders.holds(Viewer::User(caller), order);
         }
-        if self.changes.unchanged(&prompt)?.is_empty() {
-            return self.update(order, |it| it.start_over(self.orders.book.now())).map(|()| None);
+        // Without the keys a check would fail, and the order would lose a prompt that may still stand.
+        if prompt.is_outdated || self.changes.can_read_refusals(prompt)? {
+            self.update(order, |it| it.start_over(self.orders.book.now()))?;
         }
-        Ok(self.orders.holds(Viewer::User(caller), order)?.then_some(prompt))
+        Ok(false)
     }
 
     /// Returns whether the answer was complete.

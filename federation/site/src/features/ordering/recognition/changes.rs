@@ -1,32 +1,67 @@
 //! Finds out what has become of a study since a prompt offered it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tessera_clinical::recognition::Assessed;
 use tessera_federation::wire::v1::Tag;
 
 use super::{AlertKind, PriorStudy, Prompt};
 use crate::Result;
-use crate::catalogue::copies::Closed;
+use crate::catalogue::copies::{self, Closed};
 use crate::features::assessment::Published;
+use crate::features::disclosure::WorkingCopies;
 use crate::features::persons::Persons;
 use crate::features::validity::{Ground, Validity, Viewer};
+use crate::patient_keys::Caching;
+
+/// For all keys that one page needs.
+const KEYS_WAIT: Duration = Duration::from_secs(2);
 
 /// A change, with the assessment that is the cause.
 pub(super) type Change = (AlertKind, Option<Assessed>);
 
 pub struct StudyChanges {
     pub(crate) published: Arc<Published>,
+    pub(crate) copies: Arc<WorkingCopies>,
     pub(crate) persons: Arc<Persons>,
     pub(crate) validity: Arc<Validity>,
 }
 
 impl StudyChanges {
-    /// The prompt's candidates that are still as they were offered, and that the patient has not refused since.
+    /// Asks the core for those keys of the prompts' patients that this node lacks, as after a restart or in a new year.
+    pub(crate) async fn obtain_keys(&self, prompts: &[&Prompt]) {
+        let mut wanted = Vec::new();
+        for prompt in prompts.iter().filter(|prompt| !prompt.is_outdated) {
+            wanted.extend(prompt.identifiers.iter().map(|identifier| (&prompt.site, identifier)));
+        }
+        let obtain = async {
+            for (site, identifier) in wanted {
+                if let Err(error) = self.persons.keys.within_share(site, identifier, Caching::Forget).await {
+                    tracing::debug!(%error, "failed to obtain the keys of a prompt's patient");
+                }
+            }
+        };
+        self.persons.runtime.timeout(KEYS_WAIT, Box::pin(obtain)).await;
+    }
+
+    /// Whether this node has the keys to read what the prompt's patient has refused.
+    pub(crate) fn can_read_refusals(&self, prompt: &Prompt) -> Result<bool> {
+        for identifier in &prompt.identifiers {
+            if self.persons.keys.at_hand(identifier)?.is_empty() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// The prompt's candidates that are still as they were offered, and that the patient is known not to have refused.
     pub fn unchanged(&self, prompt: &Prompt) -> Result<Vec<PriorStudy>> {
         let mut unchanged = Vec::new();
+        let can_read_refusals = self.can_read_refusals(prompt)?;
         for study in prompt.candidates.iter().filter(|_| !prompt.is_outdated) {
-            if self.of(prompt, study, (&study.tag, Some(&study.salt)))?.is_empty() {
+            let is_unchanged = self.of(prompt, study, (&study.tag, Some(&study.salt)))?.is_empty();
+            if is_unchanged && (can_read_refusals || self.has_open_copy(study)?) {
                 unchanged.push(study.clone());
             }
         }
@@ -36,6 +71,12 @@ impl StudyChanges {
             unchanged.retain(|study| view.may_offer(&study.uid));
         }
         Ok(unchanged)
+    }
+
+    /// Its holder closes a copy after a refusal, so a doctor who has fetched a study can decide without the core.
+    fn has_open_copy(&self, study: &PriorStudy) -> Result<bool> {
+        let Some(copy) = copies::copy(self.validity.catalogue.view(), &study.copy())? else { return Ok(false) };
+        Ok(self.copies.why_closed(&copy, None)?.is_none())
     }
 
     /// Whether an accepted study is still known to be the patient's.

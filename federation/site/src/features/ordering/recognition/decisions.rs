@@ -62,10 +62,17 @@ fn is_named(study: &PriorStudy, name: Option<&str>) -> bool {
         .is_none_or(|name| study.uid.as_str() == name || study.record.to_string() == name.replace('-', ""))
 }
 
+/// [`Decisions::offered`] for a prompt that this request has not just raised or opened.
+pub async fn still_offered(decisions: &Decisions, prompt: &Prompt) -> Result<Vec<PriorStudy>> {
+    decisions.alerts.changes.obtain_keys(&[prompt]).await;
+    decisions.offered(prompt)
+}
+
 impl Decisions {
     pub async fn prompt(&self, caller: &Caller, id: &str) -> Result<Prompt> {
         let prompt = self.book.find(caller, id)?;
         self.audit.log_access(caller, Action::Search, about(&prompt), message!("prompt {}", prompt.id)).await?;
+        self.alerts.changes.obtain_keys(&[&prompt]).await;
         Ok(prompt)
     }
 
@@ -135,6 +142,7 @@ impl Decisions {
         }
         let prompt = self.book.find(caller, id)?;
         let statistics = self.statistics(&prompt, &choice)?;
+        self.alerts.changes.obtain_keys(&[&prompt]).await;
         let (study, _) = self.chosen(caller, &prompt, choice.study.as_deref())?;
         let is_correction = may_correct && prompt.decision.is_some();
         let accepts = choice.is_acceptance && (is_correction || prompt.decision.is_none());

@@ -14,7 +14,7 @@ mod book;
 mod changes;
 mod check;
 mod citation;
-mod decisions;
+pub(crate) mod decisions;
 mod groups;
 mod hindsight;
 mod newer;
