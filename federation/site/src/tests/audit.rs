@@ -109,6 +109,21 @@ fn a_list_is_recorded_under_its_patients_and_says_when_it_is_too_long() {
 }
 
 #[test]
+fn only_the_holders_record_names_an_opt_out_as_the_reason() {
+    let world = World::with_study();
+    let holder = &world[A];
+    // The requester cannot see a denial that the ledger does not have yet.
+    let id = patient(1).reveal_command_form();
+    assert!(futures::FutureExt::now_or_never(holder.consent.consents.opt_out(&holder.caller(), &id, None)).is_none());
+    let told = format!("{:?}", ready(prefetch(&world, STUDY)).err().unwrap());
+    assert!(told.contains("no-basis") && !told.contains("patient-denied"), "{told}");
+    let records =
+        ok(holder.users.audit.search(&holder.caller(), AuditFilter { limit: 9, ..AuditFilter::default() })).records;
+    let refusal = &records.iter().find(|record| record.event.action == Action::AccessRefused).unwrap().event;
+    assert!(refusal.detail.contains("patient-denied") && !refusal.detail.contains("no-basis"), "{}", refusal.detail);
+}
+
+#[test]
 fn a_refusal_is_recorded_once_for_the_site_whose_patient_it_concerns() {
     let world = World::with_study();
     (0..2).for_each(|_| assert!(ready(prefetch(&world, STUDY)).is_err()));

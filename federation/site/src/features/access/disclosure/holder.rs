@@ -96,14 +96,16 @@ impl Holder {
 
     /// Decides a request whose signature the retrieval session has verified.
     pub async fn rule(&self, request: &RetrievalRequest) -> Result<Ruling> {
-        let ruling = self.ruling_on(request).await?;
+        let mut withheld = Vec::new();
+        let ruling = self.ruling_on(request, &mut withheld).await?;
         if let Ruling::Deny { code: RefusalCode::DENIED, reasons } = &ruling {
-            self.audit.record_denied(request, reasons);
+            self.audit.record_denied(request, if withheld.is_empty() { reasons } else { &withheld });
         }
         Ok(ruling)
     }
 
-    async fn ruling_on(&self, request: &RetrievalRequest) -> Result<Ruling> {
+    /// `withheld` gets the reasons of a refusal that only this site may know, such as the patient's opt-out.
+    async fn ruling_on(&self, request: &RetrievalRequest, withheld: &mut Vec<String>) -> Result<Ruling> {
         let wanted = &request.study;
         if self.store.is_withheld(&self.ledger, &wanted.site)? {
             let contact = self.ledger.with_telephone(&wanted.site, self.ledger.site_name(&wanted.site));
@@ -134,6 +136,10 @@ impl Holder {
             self.authoriser.evaluate_retrieval(&request.basis, &access, &evidence)?;
         let Decision::Allow { basis } = decision else {
             tracing::info!(?decision, requester = %request.requester_site, "retrieval refused");
+            if let (Decision::Deny { reasons }, None) = (&decision, &review) {
+                let confidential = reasons.iter().filter(|reason| reason.for_requester().code != reason.code);
+                withheld.extend(confidential.map(ToString::to_string));
+            }
             return match (decision.for_requester(), review) {
                 // A refusal must not tell a hidden study from one that is not here.
                 _ if wanted.revision == UNREGISTERED && case_ends.is_none() => no_basis(),
@@ -156,7 +162,7 @@ impl Holder {
         if self.needs_confirmation(request)? {
             return match self.confirm(request).await? {
                 Some(refusal) => Ok(refusal),
-                None => Box::pin(self.ruling_on(request)).await,
+                None => Box::pin(self.ruling_on(request, withheld)).await,
             };
         }
         if is_in_pacs {
