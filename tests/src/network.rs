@@ -186,7 +186,8 @@ fn hold(scratch: &Scratch, number: u8, mut unshare: Command, script: &str) -> (P
 
 /// Makes a node's web port reachable from outside its network namespace.
 pub fn forward_web_port(node: &Node, scratch: &Scratch) -> [Process; 2] {
-    let (port, socket) = (node.http.to_string(), format!("{}/{}.sock", scratch.path().display(), node.seat.name));
+    let port = node.http.to_string();
+    let socket = format!("{}/{}.sock", scratch.path().display(), node.seat.name);
     let command = |from: &str, to: &str| {
         let mut command = Command::new("node");
         command.arg(tests_folder().join("js/forward.mjs")).args([from, to]);

@@ -203,7 +203,8 @@ impl Driver {
     pub fn send_image(&self, exam: &Exam, pixels: Vec<u8>) -> Attempt {
         if exam.site != Site::City {
             lock(&self.journal.turnaround).on_scan(exam);
-            let (host, image) = (self.host_of(exam.site), Item::Image(*exam, dicom::image(exam, pixels)));
+            let host = self.host_of(exam.site);
+            let image = Item::Image(*exam, dicom::image(exam, pixels));
             self.send("C-STORE", host, &image)?;
             if host == Host::County {
                 lock(&self.sent).keep(image);

@@ -330,7 +330,9 @@ impl Year<'_> {
     /// Fetches come last, when every node has the opt-outs, so that any wrong disclosure is a difference.
     fn compare(&self) {
         self.driver.journal.note(&format!("comparing {} patients", self.patients.len()));
-        let (truth, mut lookups, mut granted) = (&self.truth, Vec::new(), Vec::new());
+        let truth = &self.truth;
+        let mut lookups = Vec::new();
+        let mut granted = Vec::new();
         for &person in &self.patients {
             lookups.push(questions::opt_out(truth, person));
             lookups

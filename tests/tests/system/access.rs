@@ -99,7 +99,8 @@ fn an_encounter_opens_a_study_to_its_clinician_once_the_federation_approves() {
 #[test]
 fn a_doctor_who_opens_thirty_strangers_alerts_both_hospitals() {
     let federation = Federation::found(&PAIR, &[]);
-    let (holder, requester) = (&federation.nodes[A], &federation.nodes[B]);
+    let holder = &federation.nodes[A];
+    let requester = &federation.nodes[B];
     let stranger = |number| {
         json!({"StudyInstanceUID": format!("2.25.{number}"), "PatientID": format!("P{number}"),
             "IssuerOfPatientID": "SITEA", "PatientName": format!("测试^{number}"), "Modality": "CT"})
@@ -135,7 +136,8 @@ fn a_doctor_who_opens_thirty_strangers_alerts_both_hospitals() {
 #[test]
 fn stricter_privacy_needs_a_colleague_for_another_hospitals_patient_id() {
     let federation = pair_with_study();
-    let (holder, requester) = (&federation.nodes[A], &federation.nodes[B]);
+    let holder = &federation.nodes[A];
+    let requester = &federation.nodes[B];
     let core = Client::new_user(holder, "it", &["--role", "administrator"]);
     let settings = json!({"name": "privacy-settings", "text": "strict_privacy = true\n"});
     assert_eq!(core.post("/api/v1/policy-proposals", &settings).json()["state"], "in-force");

@@ -44,7 +44,7 @@ impl Access {
         context: &RequestContext,
     ) -> Result<StudyAccess, AccessError> {
         let proof = self.find_leased(study, context, Extent::Preview, LookKind::View).await?;
-        self.record_as(&context.user, Action::View, proof.concerning(), "".into()).await.map(|()| proof)
+        self.viewed(proof, context).await
     }
 
     async fn open_pinned(
@@ -58,7 +58,16 @@ impl Access {
         if self.pin(&proof).await? {
             proof = self.find_leased(study, context, extent, kind).await?;
         }
-        self.record_as(&context.user, Action::View, proof.concerning(), "".into()).await.map(|()| proof)
+        self.viewed(proof, context).await
+    }
+
+    async fn viewed(
+        self: &Arc<Self>,
+        proof: StudyAccess,
+        context: &RequestContext,
+    ) -> Result<StudyAccess, AccessError> {
+        self.record_as(&context.user, Action::View, proof.concerning(), "".into()).await?;
+        Ok(proof)
     }
 
     /// Finds or fetches a study, and audits a refusal. A holder that refuses a lease closes that copy, so the search
@@ -123,7 +132,7 @@ impl Access {
         context: &RequestContext,
     ) -> Result<StudyAccess, AccessError> {
         let proof = self.find_leased(study, context, Extent::Complete, LookKind::View).await?;
-        self.record_as(&context.user, Action::View, proof.concerning(), "".into()).await.map(|()| proof)
+        self.viewed(proof, context).await
     }
 
     /// Opens a study to read its reports, and never fetches. `None` if the study cannot be shown, or if the request names a patient
