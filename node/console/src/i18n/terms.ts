@@ -239,7 +239,7 @@ export const TERMS = {
     access_explained: ['Access explained', '查看调阅权限'],
     encounter_opened: ['Encounter opened', '登记就诊'],
     encounter_closed: ['Encounter closed', '结束就诊'],
-    acted_for_clinician: ['Program acted for a clinician', '对接系统代医师操作'],
+    acted_for_clinician: ['Done automatically for a clinician', '系统代医师操作'],
     opted_out: ['Opt-out recorded', '登记禁止调阅'],
     direct_lookup: ['Asked a hospital directly', '直接向外院申请'],
     disclosed: ['Sent to another hospital', '向外院提供影像'],

@@ -357,6 +357,7 @@ export const TEXT = {
   ],
 
   // Audit and statistics
+  listedIds: ['Further IDs of the listed patients: {count}', '列表中的患者另有 {count} 个号码'],
   otherIds: ['Linked IDs: {count}', '另有 {count} 个关联号码'],
   audit: ['Audit', '审计'],
   trail: ['Audit trail', '操作日志'],

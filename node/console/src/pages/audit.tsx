@@ -94,14 +94,15 @@ function Verification({ result }: { result: Schema['AuditVerification'] }) {
   return <Notice type={lines.length ? 'error' : 'success'} title={title} lines={lines} />;
 }
 
-function Identifiers({ of: [first, ...others] }: { of: string[] }) {
+/** The record of a list names several patients, and any other names one. */
+function Identifiers({ of: [first, ...others], isList }: { of: string[]; isList?: boolean }) {
   const { t } = useText();
   return (
     <div>
       {first && shownId(first)}
       {!!others.length && (
         <details className="muted">
-          <summary>{t('otherIds', { count: others.length })}</summary>
+          <summary>{t(isList ? 'listedIds' : 'otherIds', { count: others.length })}</summary>
           {others.map((id, index) => <p key={index}>{shownId(id)}</p>)}
         </details>
       )}
@@ -130,7 +131,7 @@ function Trail({ search }: { search: Search }) {
         ['user', row => <Actor login={row.user} />],
         ['role', row => (row.role === 'patient' ? t('patient') : term('role', row.role ?? ''))],
         ['action', row => term('action', row.action === 'listed' && !row.patient.length ? 'listed_unnamed' : row.action)],
-        ['patient', row => <Identifiers of={row.patient} />],
+        ['patient', row => <Identifiers of={row.patient} isList={row.action === 'listed'} />],
         ['detail', row => <div className="prose"><p><Detail text={say(row.coded_detail ?? row.detail)} /></p><p className="muted"><StudyName uid={row.study} /></p></div>],
       ]}
     />
