@@ -69,7 +69,7 @@ pub struct NewBooking {
     pub date: String,
     /// `routine` (default), `urgent` or `emergency`.
     pub urgency: String,
-    /// Required. For a registrar it is empty, and stays so, if another hospital has booked the examination.
+    /// Required. A registrar reads and writes only the desk's part, which may be empty beside a clinician's.
     pub history: String,
     /// Required: the ordering doctor's user name.
     pub clinician: String,

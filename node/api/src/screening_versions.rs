@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::operation::operations;
-use crate::screening::{ScreenedPatient, ScreeningEntry};
+use crate::screening::{ContrastRecord, ScreenedPatient, ScreeningEntry};
 
 operations! {
     /// The saved versions of screening answers.
@@ -23,6 +23,10 @@ operations! {
 pub struct ScreeningVersions {
     /// Newest first, with the present one. Empty for a registrar.
     pub items: Vec<ScreeningVersion>,
+    /// The warnings of the patient's cancelled orders, which count until a clinician answers. Not for a registrar.
+    pub carried: Option<ScreeningEntry>,
+    /// The contrast entries that were corrected or withdrawn, newest first. Empty for a registrar.
+    pub doses: Vec<ContrastRecord>,
     /// Empty for a clinician.
     pub limits: Vec<ScreeningLimit>,
 }

@@ -60,6 +60,7 @@ impl FeedServices {
                 orders: orders.clone(),
                 identity: feed.clone(),
                 checks: checks.clone(),
+                changes: recognition.changes.clone(),
                 changing: Default::default(),
             }),
             identity: feed,

@@ -11,7 +11,7 @@ export const RECEPTION_TEXT = {
   bookingResidentHelp: ["Without it, other hospitals' studies cannot be found.", '不填则查不到外院的检查。'],
   bookingPatientPhone: ["Patient's phone", '患者电话'],
   bookingItem: ['Examination', '检查项目'],
-  bookingHistoryHidden: ['The referring doctor wrote the history. Only clinicians can read or change it.', '病史由转诊医师填写，仅医护人员可查看和修改。'],
+  bookingHistoryHidden: ['What a clinician wrote is not shown here. Your text is added to it.', '医护人员填写的病史不在此显示，您填写的内容会附在其后。'],
   bookingHistory: ['History and purpose', '病史及检查目的'],
   bookingClinician: ['Ordering doctor', '开单医师'],
   bookingToday: ['Leave it empty for today.', '不填即为今天。'],

@@ -128,6 +128,8 @@ impl Operations {
         };
         ScreeningVersions {
             items: versions.saves.into_iter().map(shown).collect(),
+            carried: versions.carried.map(|carried| self.screening_entry(carried)),
+            doses: versions.doses.into_iter().map(|dose| self.contrast_record(dose)).collect(),
             limits: versions.limits.into_iter().map(limit_shown).collect(),
         }
     }

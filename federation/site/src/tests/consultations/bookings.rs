@@ -347,7 +347,8 @@ fn a_registrar_neither_reads_nor_changes_the_history_of_a_booked_examination() {
         };
         ready(reception.register(&registrar, Some(&booked.accession), new))
     };
-    assert_eq!(error_code(correct("体检")), Some("order.booked"));
+    assert_eq!(correct("体检").unwrap().order.details.reason, "体检");
+    assert_eq!(listed(&world.party(B)).reason, format!("{} 体检", booked.reason));
     assert_eq!(correct("").unwrap().order.details.reason, "");
     assert_eq!(listed(&world.party(B)).reason, booked.reason);
     assert_eq!(ok(reception.cancel(&registrar, &booked.accession)).order.details.reason, "");

@@ -1,13 +1,13 @@
 //! What a registrar may add to clinicians' screening answers and see of them, and which earlier answers are kept.
 
-use tessera_clinical::precautions::{Answers, Question, Severity, Warning};
+use tessera_clinical::precautions::{Answers, Dose, Question, Severity, Warning};
 
 use super::referrals::letter;
 use super::screening::{dose, order, person};
 use super::*;
 use crate::features::consultation::referrals::Step as Act;
-use crate::features::orders::OrderError;
 use crate::features::orders::authorship::SAVES_KEPT_MAX;
+use crate::features::orders::{NewBooking, OrderError, StatedPatient};
 use crate::features::screening::Sheet;
 use crate::internal::{Answer, Author, Versions, order_versions, referral_versions};
 use crate::tests::harness::error_code;
@@ -118,6 +118,98 @@ fn a_registrar_adds_answers_and_cannot_clear_a_clinicians_warning() {
 
     nurse.save(no_infection()).unwrap();
     assert!(nurse.read().warnings.is_empty());
+}
+
+/// Registers one patient's examination, or corrects it. Returns the accession number.
+fn register(node: &Node, user: &Caller, corrected: Option<&str>, item: &str, history: &str) -> Result<String> {
+    let patient =
+        StatedPatient { resident_id: "11010519491231002X".into(), name: "王芳".into(), ..StatedPatient::default() };
+    let clinician = "physician".into();
+    let form = NewBooking { patient, item: item.into(), history: history.into(), clinician, ..NewBooking::default() };
+    ready(node.feeds.reception.register(user, corrected, form)).map(|booking| booking.order.details.accession.clone())
+}
+
+#[test]
+fn warnings_survive_a_cancellation_and_reassuring_answers_are_asked_again() {
+    for cancels_first in [true, false] {
+        let world = World::with_study();
+        let node = &world[B];
+        node.new_user_at("hospital-b", "physician", Role::Physician);
+        let desk = node.signed_in("registrar", Role::Registrar);
+        let sheet_of = |accession: &str| ok(node.screening().list(&desk, accession)).0.remove(0);
+        let cancel = |accession: &str| drop(ok(node.feeds.reception.cancel(&desk, accession)));
+        let first = register(node, &desk, None, "CT-CHEST", "咳嗽").unwrap();
+        Page::of(node, Role::Nurse, &sheet_of(&first)).save(risks()).unwrap();
+        if cancels_first {
+            cancel(&first);
+        }
+        let second = register(node, &desk, None, "CT-HEAD", "头痛").unwrap();
+        if !cancels_first {
+            assert!(sheet_of(&second).answered.is_none());
+            cancel(&first);
+        }
+        cancel(&second);
+        let sheet = sheet_of(&register(node, &desk, None, "CT-CHEST", "咳嗽").unwrap());
+        assert!(sheet.warnings.contains(&Warning::Reaction));
+        let [nurse, registrar] = [Role::Nurse, Role::Registrar].map(|role| Page::of(node, role, &sheet));
+        assert!(nurse.answers() == Answers { pregnancy: None, ..risks() });
+        assert_eq!(registrar.answers().note, "");
+        let denial = Answers { reaction: Some(false), ..Answers::default() };
+        assert_eq!(error_code(registrar.save(denial.clone())), Some("order.invalid"));
+
+        nurse.save(denial).unwrap();
+        assert!(nurse.read().warnings.is_empty());
+        assert_eq!(nurse.versions().carried.unwrap().by, "nurse");
+    }
+}
+
+#[test]
+fn a_registrar_reads_and_changes_only_the_desks_part_of_a_history() {
+    let world = World::with_study();
+    let node = &world[B];
+    node.new_user_at("hospital-b", "physician", Role::Physician);
+    let [nurse, desk] = [Role::Nurse, Role::Registrar].map(|role| node.signed_in(role.as_str(), role));
+    assert_eq!(error_code(register(node, &desk, None, "CT-CHEST", " ")), Some("order.invalid"));
+    let accession = register(node, &desk, None, "CT-CHEST", "体检").unwrap();
+    // Who saves which text; what the nurse and the desk then read.
+    let table = [
+        (&nurse, "体检", "体检", "体检"),
+        (&desk, "咳嗽", "咳嗽", "咳嗽"),
+        (&nurse, NOTE, NOTE, ""),
+        (&desk, "", NOTE, ""),
+        (&desk, "轮椅", "慢性肾病4期 轮椅", "轮椅"),
+        (&nurse, "慢性肾病4期 轮椅", "慢性肾病4期 轮椅", "轮椅"),
+        (&desk, "", NOTE, ""),
+    ];
+    for (row, (author, text, for_nurse, for_desk)) in table.into_iter().enumerate() {
+        register(node, author, Some(&accession), "CT-CHEST", text).unwrap();
+        let read = |user| ok(node.feeds.reception.list(user)).0[0].order.details.reason.clone();
+        assert_eq!([read(&nurse), read(&desk)], [for_nurse, for_desk], "row {row}");
+    }
+}
+
+#[test]
+fn a_corrected_or_withdrawn_dose_is_kept_for_clinicians() {
+    let world = World::with_study();
+    let screening = world[B].screening();
+    let sheet = order(&world[B], person("B7"), "P1");
+    let [nurse, registrar] = [Role::Nurse, Role::Registrar].map(|role| Page::of(&world[B], role, &sheet));
+    let record = |dose: Dose| {
+        let version = nurse.read().given.map_or(0, |given| given.changed.0);
+        ok(screening.record_contrast(&nurse.user, sheet.id, dose, version));
+    };
+    let volumes = || Vec::from_iter(nurse.versions().doses.iter().map(|earlier| earlier.dose.microlitres));
+    record(dose());
+    record(dose());
+    record(Dose { microlitres: 1, reaction: None, ..dose() });
+    assert_eq!(volumes(), [80_000]);
+    ok(screening.review(&nurse.user, sheet.id, &sheet.patient, false));
+    assert_eq!(volumes(), [1, 80_000]);
+    for microlitres in 2..40 {
+        record(Dose { microlitres, reaction: None, ..dose() });
+    }
+    assert_eq!(volumes(), Vec::from_iter((20..39).rev().chain([80_000])));
+    assert!(registrar.versions().doses.is_empty());
 }
 
 #[test]

@@ -15,8 +15,8 @@ const NUMBERS = ['resident_id', 'birth_date', 'patient_phone', 'phone'] as const
 
 export const bodyOf = (values: Values): Values => ({ ...values, ...Object.fromEntries(NUMBERS.map(name => [name, halfWidth(values[name] ?? '')])) });
 
-/** A registrar does not get the history of an examination that another hospital has booked. */
-export function BookingFields({ isHistoryHidden }: { isHistoryHidden?: boolean }) {
+/** A registrar who corrects a registration has only the desk's part of its history. */
+export function BookingFields({ isDeskCorrection }: { isDeskCorrection?: boolean }) {
   const { t, options } = useText();
   const { nameOf } = useNames();
   const form = Form.useFormInstance<Values>();
@@ -47,7 +47,7 @@ export function BookingFields({ isHistoryHidden }: { isHistoryHidden?: boolean }
         <Field name="date" label="studyDate" extra={t('bookingToday')}><Input type="date" /></Field>
         <PhoneField />
       </div>
-      {isHistoryHidden ? <p className="muted form-note">{t('bookingHistoryHidden')}</p> : <TextField name="history" label="bookingHistory" charsMax={2000} required />}
+      <TextField name="history" label="bookingHistory" charsMax={2000} required={!isDeskCorrection} extra={isDeskCorrection ? t('bookingHistoryHidden') : undefined} />
     </>
   );
 }

@@ -2,6 +2,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { Input } from 'antd';
 import { useState } from 'react';
+import { useAbilities } from '../../abilities';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { Actions } from '../../components/action_menu';
 import { Loaded } from '../../components/feedback';
@@ -82,6 +83,7 @@ export function BookingList({ onAnother, onOpen, onChanged }: Props) {
 
 function Correction({ of, onSaved, onClose }: { of: Booking; onSaved: () => void; onClose: () => void }) {
   const { t } = useText();
+  const { isClinician } = useAbilities();
   const date = formatDate(of.form.date ?? '');
   // An examination that was missed moves to today.
   const initial = { ...of.form, date: date > formatTime(Date.now()) ? date : '' };
@@ -95,7 +97,7 @@ function Correction({ of, onSaved, onClose }: { of: Booking; onSaved: () => void
   return (
     <FormDialog<Values> title={`${t('bookingCorrect')} · ${of.accession}`} width={800} submit="save" action={save} initial={initial} onCancel={onClose}>
       <p className="muted form-note">{t('bookingCorrectHelp')}</p>
-      <BookingFields isHistoryHidden={!of.form.history} />
+      <BookingFields isDeskCorrection={!isClinician} />
     </FormDialog>
   );
 }

@@ -60,7 +60,7 @@ export function SheetView({ of, performer }: Omit<DialogProps, 'onClose'>) {
         {of.may_answer && <Button type={of.gaps.length ? 'primary' : 'default'} onClick={() => setOpened('answers')}>{t('screeningEdit')}</Button>}
         {of.state && may('consultations') && <Button onClick={() => setOpened('contrast')}>{t('contrastRecord')}</Button>}
         <Button onClick={() => setOpened('consent')}>{t('screeningConsent')}</Button>
-        {isClinician && of.answered && <Button onClick={() => setOpened('versions')}>{t('screeningVersions')}</Button>}
+        {isClinician && (of.state || of.answered) && <Button onClick={() => setOpened('versions')}>{t('screeningVersions')}</Button>}
       </div>
       {opened === 'answers' && (isClinician ? <AnswersForm {...dialog} limits={[]} /> : <DeskForm {...dialog} />)}
       {opened === 'versions' && <Versions {...dialog} />}
@@ -88,7 +88,14 @@ function Versions({ of, onClose }: DialogProps) {
     <Dialog title={t('screeningVersions')} width={760} onClose={onClose}>
       <div className="stack">
         <Loaded query={query}>
-          {({ items }) => items.map(({ entry, is_addition }) => <Entry key={entry.answers.version} of={of} entry={entry} label={is_addition ? t('screeningAdded') : undefined} />)}
+          {({ items, carried, doses }) => (
+            <>
+              {items.map(({ entry, is_addition }) => <Entry key={entry.answers.version} of={of} entry={entry} label={is_addition ? t('screeningAdded') : undefined} />)}
+              {carried && <Entry of={of} entry={carried} label={t('screeningCarried')} />}
+              {!!doses.length && <div><strong>{t('contrastEarlier')}</strong>{doses.map(dose => <ContrastLine key={dose.dose.version} of={dose} />)}</div>}
+              {!items.length && !carried && !doses.length && <p className="muted">{t('screeningNoVersions')}</p>}
+            </>
+          )}
         </Loaded>
       </div>
     </Dialog>

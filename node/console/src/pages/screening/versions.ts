@@ -6,7 +6,7 @@ import { SCREENING, type Sheet } from './contrast';
 export function useVersions(of: Sheet) {
   const params = { path: { id: of.id } };
   return useQuery({
-    queryKey: [SCREENING, 'versions', of.id, of.answered?.answers.version, of.referred[0]?.answers.version],
+    queryKey: [SCREENING, 'versions', of.id, of.answered?.answers.version, of.referred[0]?.answers.version, of.given?.dose.version],
     queryFn: () =>
       of.state
         ? call(api.POST('/screenings/{id}/versions', { params, body: { patient: of.patient } }))

@@ -6,11 +6,11 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use tessera_clinical::precautions::{Answers, Question, Severity};
+use tessera_clinical::precautions::{Answers, Facts, Question, Severity};
 use tessera_consensus::UnixMillis;
 use tessera_policy::{Identifier, Role};
 
-use super::{Answered, OrderError};
+use super::{Answered, Exposure, OrderError};
 use crate::caller::CARE_ROLES;
 use crate::{Caller, Result};
 
@@ -60,7 +60,7 @@ pub enum Answer {
 /// The answers that count for a request.
 #[derive(Default)]
 pub(crate) struct Layers {
-    /// A clinician's, for this request.
+    /// A clinician's for this request, or else the warnings that were carried to it.
     own: Option<Answered>,
     /// The newest referral's, which count until there are those.
     referred: Option<Answered>,
@@ -122,13 +122,49 @@ fn copy_answer(question: Question, from: &Answers, to: &mut Answers) {
     }
 }
 
+/// The answer to a question, if it raises a warning before some examination.
+fn warning_answer(question: Question, answers: &Answers) -> Option<Answer> {
+    let mut alone = Answers::default();
+    copy_answer(question, answers, &mut alone);
+    let mut any_examination = Facts::default();
+    any_examination.has_contrast = true;
+    any_examination.modalities.push(String::new());
+    Answer::to(question, answers).filter(|_| !any_examination.warnings(&alone).is_empty())
+}
+
+/// Adds another request's note, and those of its warning answers that are graver. The result has the older time.
+pub(super) fn with_warnings_of(base: Option<Answered>, other: &Answered) -> Option<Answered> {
+    let before = base.as_ref().map(|base| base.answers.clone()).unwrap_or_default();
+    let mut answers = before.clone();
+    for question in QUESTIONS {
+        let risk = |answers: &Answers| warning_answer(question, answers).map(Answer::risk);
+        if risk(&other.answers) > risk(&before) {
+            copy_answer(question, &other.answers, &mut answers);
+        }
+    }
+    for line in other.answers.note.lines() {
+        if !answers.note.lines().any(|known| known == line) {
+            answers.note = format!("{}\n{line}", answers.note).trim_start().to_owned();
+        }
+    }
+    match base {
+        base if answers == before => base,
+        None => Some(Answered { answers, ..other.clone() }),
+        Some(base) => {
+            let by = if base.by == other.by { base.by } else { format!("{}, {}", base.by, other.by) };
+            Some(Answered { answers, by, changed: base.changed.min(other.changed), site: base.site })
+        }
+    }
+}
+
 impl Layers {
-    /// `saves` are one patient's, the newest first.
-    pub fn new(saves: &[Save], referred: Option<&Answered>) -> Self {
-        let own = saves.iter().find(|save| save.author == Author::Clinician);
+    /// `saves` are one patient's, the newest first. `carried` are the warnings of that patient's cancelled orders.
+    pub fn new(saves: &[Save], carried: Option<&Answered>, referred: Option<&Answered>) -> Self {
+        let own = saves.iter().find(|save| save.author == Author::Clinician).map(|save| save.answered.clone());
+        let carried = carried.and_then(|carried| with_warnings_of(referred.cloned(), carried));
         let added = saves.first().filter(|save| save.author == Author::Desk);
         Self {
-            own: own.map(|save| save.answered.clone()),
+            own: own.or(carried.filter(|carried| Some(carried) != referred)),
             referred: referred.cloned(),
             added: added.map(|save| save.answered.clone()),
         }
@@ -137,6 +173,10 @@ impl Layers {
     /// Only clinicians answer for a referral.
     pub fn of_referral(own: Option<Answered>) -> Self {
         Self { own, ..Self::default() }
+    }
+
+    pub fn into_own(self) -> Option<Answered> {
+        self.own
     }
 
     fn clinical(&self) -> Option<&Answered> {
@@ -247,5 +287,13 @@ pub(crate) fn keep_save(saves: &mut Vec<Save>, new: Save) {
     }
     if let Some(oldest) = alike.into_iter().find(|index| !warning.contains(index)) {
         saves.remove(oldest);
+    }
+}
+
+/// Appends a replaced contrast entry. Beyond the bound the oldest goes, one without a reaction first.
+pub(super) fn keep_dose(doses: &mut Vec<Exposure>, replaced: Exposure) {
+    doses.push(replaced);
+    if doses.len() > SAVES_KEPT_MAX {
+        doses.remove(doses.iter().position(|earlier| earlier.dose.reaction.is_none()).unwrap_or(0));
     }
 }

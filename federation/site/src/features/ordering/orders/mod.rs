@@ -11,6 +11,7 @@ pub(crate) mod authorship;
 mod book;
 mod booked;
 mod captures;
+mod carried;
 mod closing;
 mod contacts;
 mod false_dates;

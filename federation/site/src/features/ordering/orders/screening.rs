@@ -16,7 +16,7 @@ use tessera_policy::{Identifier, Role};
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::accessions::has_accession;
-use super::authorship::{Author, Layers, Save, keep_save};
+use super::authorship::{Author, Layers, Save, keep_dose, keep_save};
 use super::{Order, OrderError, Orders, worklist_accession};
 use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::{self, LocalPatient, StudyRecord, corrections};
@@ -102,6 +102,11 @@ tables! {
         number: 711, scope: Node, key: By(|id| id.to_vec()), format: Frozen, indexes: [],
         owner: Order, restore: Backup, correction: Kept, deletion: With(|order: &Order| [order.id]),
     }
+    /// Order: the contrast entries that were corrected or withdrawn, the oldest first.
+    ORDER_EARLIER_DOSES: Table<OrderId, Vec<Exposure>> {
+        number: 715, scope: Node, key: By(|id| id.to_vec()), format: Frozen, indexes: [],
+        owner: Order, restore: Backup, correction: Kept, deletion: With(|order: &Order| [order.id]),
+    }
     /// Order: a clinician's newest screening answers, and the patient who gave them.
     ORDER_ANSWERS: Table<OrderId, (Identifier, Answered)> {
         number: 720, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
@@ -134,6 +139,11 @@ fn number_terms(numbers: &[&str]) -> Vec<Vec<u8>> {
 impl PersonIds {
     pub fn terms(&self) -> Vec<Vec<u8>> {
         terms_of(&self.possible)
+    }
+
+    /// Whether what `patient` answered counts for an order of this person.
+    pub(super) fn has_answered(&self, patient: &Identifier, order: &Order) -> bool {
+        *patient == order.patient || self.certain.contains(patient)
     }
 
     fn locals(&self) -> BTreeSet<Identifier> {
@@ -245,13 +255,14 @@ impl Orders {
     pub(crate) fn saves_of(&self, order: &Order, person: &PersonIds) -> Result<Vec<Save>> {
         let mut saves = ORDER_ANSWER_SAVES.get(&self.book.store, &order.id)?.unwrap_or_default();
         saves.extend(self.clinical_save(&order.id)?);
-        saves.retain(|save| save.patient == order.patient || person.certain.contains(&save.patient));
+        saves.retain(|save| person.has_answered(&save.patient, order));
         saves.sort_by_key(|save| Reverse(save.answered.changed));
         Ok(saves)
     }
 
     pub(crate) fn layers_of(&self, order: &Order, person: &PersonIds, referred: Option<&Answered>) -> Result<Layers> {
-        Ok(Layers::new(&self.saves_of(order, person)?, referred))
+        let carried = self.carried_answers(order, person)?;
+        Ok(Layers::new(&self.saves_of(order, person)?, carried.as_ref(), referred))
     }
 
     /// `referred` are the answers of the order's newest referral.
@@ -294,6 +305,16 @@ impl Orders {
 
     pub(crate) fn contrast_record(&self, id: &OrderId) -> Result<Option<ContrastRecord>> {
         CONTRAST_RECORDS.get(&self.book.store, id)
+    }
+
+    /// The entries that the order's contrast record had before, the newest first.
+    pub(crate) fn earlier_doses(&self, id: &OrderId) -> Result<Vec<Exposure>> {
+        let mut doses = ORDER_EARLIER_DOSES.get(&self.book.store, id)?.unwrap_or_default();
+        doses.extend(
+            self.contrast_record(id)?.filter(|record| record.patients.is_empty()).map(|record| record.exposure),
+        );
+        doses.reverse();
+        Ok(doses)
     }
 
     /// A person's records at a site, newest first.
@@ -430,6 +451,13 @@ impl Orders {
         let (id, mut batch, mut affected) = (record.exposure.order, Batch::new(), vec![patient.clone()]);
         if let Some(before) = self.contrast_record(&id)? {
             record.exposure.changed = record.exposure.changed.max(before.exposure.changed.plus_ms(1));
+            // A review may come after the order is deleted.
+            let is_replaced = before.exposure.dose != record.exposure.dose || before.patients.is_empty();
+            if is_replaced && self.book.get(id).is_some() {
+                let mut doses = ORDER_EARLIER_DOSES.get(&self.book.store, &id)?.unwrap_or_default();
+                keep_dose(&mut doses, before.exposure);
+                ORDER_EARLIER_DOSES.put(&self.book.store, &mut batch, &id, &doses);
+            }
             affected.extend(before.patients);
         }
         record.exposure.is_uncertain = false;

@@ -223,7 +223,7 @@ impl Orders {
             let _updating = self.book.lock();
             let (plan, unapplied) = self.plan_all(program, requests)?;
             let patients = Vec::from_iter(plan.changed.iter().filter(|it| is_open(it)).map(|it| it.patient.clone()));
-            (self.book.put(plan.changed, plan.batch)?, unapplied, patients)
+            (self.put_orders(plan.changed, plan.batch)?, unapplied, patients)
         };
         patients.iter().for_each(|patient| self.input.bring_forward(patient));
         self.book.store.durable(ticket).await.map(|()| unapplied)

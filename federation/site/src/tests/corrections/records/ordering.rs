@@ -3,6 +3,7 @@
 use futures::FutureExt;
 use tessera_clinical::Grade;
 use tessera_clinical::mapping::normalise;
+use tessera_clinical::precautions::Answers;
 use tessera_policy::Role;
 use tessera_storage::engine::Batch;
 
@@ -104,6 +105,27 @@ fn find_repeats(scene: &Scene) {
     ok(scene[A].repeats().on_change(Change::Assessed(EXAMINED.into())));
 }
 
+/// The second registration has the first one's screening warning.
+fn register_twice(scene: &Scene) {
+    let node = &scene[A];
+    let desk = node.signed_in("desk", Role::Registrar);
+    let form = NewBooking {
+        patient: StatedPatient {
+            resident_id: "11010519491231002X".into(), name: "王芳".into(), ..Default::default()
+        },
+        item: "CT-HEAD".into(),
+        history: "头痛".into(),
+        clinician: "doctor".into(),
+        ..Default::default()
+    };
+    let accession = ok(node.feeds.reception.register(&desk, None, form.clone())).order.details.accession.clone();
+    let order = ok(node.screening().list(&desk, &accession)).0[0].id;
+    let answers = Answers { reaction: Some(true), ..Answers::default() };
+    ok(node.screening().answer_order(&node.signed_in("nurse", Role::Nurse), order, None, answers, 0));
+    ok(node.feeds.reception.cancel(&desk, &accession));
+    ok(node.feeds.reception.register(&desk, None, form));
+}
+
 fn orders(scene: &mut Scene) -> Vec<Probe> {
     let (node, caller) = (&scene[A], scene[A].caller());
     scene[B].load_rows(&["HOSPITAL-B,B7,resident,000000198001010021"]);
@@ -116,14 +138,7 @@ fn orders(scene: &mut Scene) -> Vec<Probe> {
     let choice = Choice { reason: Some("01".into()), ..Choice::default() };
     ok(node.recognition.decisions.decide(&caller, &prompt.id.to_string(), choice));
 
-    let patient =
-        StatedPatient { resident_id: "11010519491231002X".into(), name: "王芳".into(), ..Default::default() };
-    let (item, history, clinician) = ("CT-HEAD".into(), "头痛".into(), "doctor".into());
-    ok(node.feeds.reception.register(
-        &caller,
-        None,
-        NewBooking { patient, item, history, clinician, ..Default::default() },
-    ));
+    register_twice(scene);
     ok(node.orders.set_site_phone(&caller, None, "0000-111"));
     let is_listed =
         |scene: &Scene| !scene[A].history_of(&identifier("hospital:HOSPITAL-A/X"), "doctor").decisions.is_empty();

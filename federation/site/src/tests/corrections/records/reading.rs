@@ -202,6 +202,9 @@ fn screening(scene: &mut Scene) -> Vec<Probe> {
     ok(service.answer_referral(&doctor, &id, Default::default(), 0));
     ok(service.answer_order(&doctor, order, None, Default::default(), 0));
     ok(service.record_contrast(&doctor, order, consultations::screening::dose(), 0));
+    let mut corrected = ok(service.of_order(&doctor, order)).given.unwrap();
+    corrected.dose.microlitres += 1;
+    ok(service.record_contrast(&doctor, order, corrected.dose, corrected.changed.0));
     scene.settle_cases();
     Vec::new()
 }

@@ -2,6 +2,7 @@
 //!
 //! A registered examination is an ordinary order, so the worklist, the order check, merges and expiry treat it as one.
 
+mod history;
 mod patient;
 mod referred;
 
@@ -13,6 +14,7 @@ use tessera_clinical::consultation::Urgency;
 use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
+use self::history::History;
 use self::patient::ID_PREFIX;
 pub use self::patient::StatedPatient;
 pub(crate) use self::referred::{BOOKING_USER, Placement, Referred, Visit};
@@ -23,11 +25,10 @@ use super::service::is_open;
 use super::{Contacts, Order, OrderChange, OrderDetails, OrderError, OrderRequest, OrderState, Orders};
 use crate::features::audit::{Action, Concerning};
 use crate::features::identity::IdentityFeed;
-use crate::features::recognition::OrderChecks;
+use crate::features::recognition::{OrderChecks, Prompt, StudyChanges};
 use crate::features::validity::Viewer;
 use crate::{Caller, Result, catalogue, message};
 
-const HISTORY_CHARS_MAX: usize = 2_000;
 /// DICOM's limit for a name or a description.
 const NAME_CHARS_MAX: usize = 64;
 const DAYS_AHEAD_MAX: i32 = 90;
@@ -75,6 +76,7 @@ pub struct Reception {
     pub(crate) orders: Arc<Orders>,
     pub(crate) identity: IdentityFeed,
     pub(crate) checks: Arc<OrderChecks>,
+    pub(crate) changes: Arc<StudyChanges>,
     /// Held from finding a patient until the order is stored.
     pub(crate) changing: futures::lock::Mutex<()>,
 }
@@ -89,83 +91,79 @@ fn about(order: &Order) -> Concerning {
     Concerning::Local(order.site.clone(), order.patient.clone())
 }
 
-/// A booked examination's history is the text of a doctor's referral, which the desk neither reads nor changes.
-fn hides_history(caller: &Caller, order: &Order) -> bool {
-    order.is_referred() && Author::of(caller) == Author::Desk
-}
-
-/// An order's reason: the history, after any estimated age.
-fn reason(caller: &Caller, new: &NewBooking, before: Option<&Order>) -> Result<String> {
-    if let Some(before) = before.filter(|order| hides_history(caller, order)) {
-        if !new.history.trim().is_empty() {
-            return Err(OrderError::Booked.into());
-        }
-        return Ok(before.details.reason.clone());
-    }
-    let age = new.patient.estimated_age().map(|years| format!("估计年龄{years}岁。")).unwrap_or_default();
-    Ok(format!("{age}{}", one_line("history", &new.history, HISTORY_CHARS_MAX - age.chars().count())?))
-}
-
-impl Booking {
-    fn shown_to(mut self, caller: &Caller) -> Self {
-        if hides_history(caller, &self.order) {
-            Arc::make_mut(&mut self.order).details.reason.clear();
-        }
-        self
-    }
-}
-
 impl Reception {
     /// The site's registrations: those that wait first, and then the newest. Also whether there are more.
     pub async fn list(self: &Arc<Self>, caller: &Caller) -> Result<(Vec<Booking>, bool)> {
-        let (this, user) = (self.clone(), caller.clone());
+        let mut prompts = Vec::new();
+        for order in self.orders.book.listed(&List::Booked(caller.site.clone()), is_open) {
+            prompts.extend(self.prompt_of(&order)?.filter(|prompt| prompt.decision.is_none()));
+        }
+        self.changes.obtain_keys(&Vec::from_iter(&prompts)).await;
+        let this = self.clone();
+        let user = caller.clone();
         let (listed, has_more) = self.orders.runtime.offload(move || this.bookings(&user)).await?;
         let patients = Vec::from_iter(listed.iter().map(|it| about(&it.order)));
         self.orders.audit.record_listed(caller, "orders", patients).await?;
-        Ok((listed.into_iter().map(|booking| booking.shown_to(caller)).collect(), has_more))
+        Ok((listed, has_more))
     }
 
     fn bookings(&self, caller: &Caller) -> Result<(Vec<Booking>, bool)> {
         let mut all = self.orders.book.listed(&List::Booked(caller.site.clone()), |_| true);
         all.sort_by_key(|it| (!is_open(it), Reverse(it.placed)));
-        let mut own = all.into_iter().filter_map(|it| self.booking(it).transpose());
+        let mut own = all.into_iter().filter_map(|it| self.booking(caller, it).transpose());
         Ok((own.by_ref().take(LISTED_MAX).collect::<Result<_>>()?, own.next().is_some()))
     }
 
-    /// `None` for another system's order.
-    fn booking(&self, order: Arc<Order>) -> Result<Option<Booking>> {
+    fn prompt_of(&self, order: &Order) -> Result<Option<Prompt>> {
+        match order.prompt {
+            Some(id) if is_open(order) && self.orders.holds(Viewer::Node, order)? => self.checks.book.get(&id),
+            _ => Ok(None),
+        }
+    }
+
+    fn prompted(&self, order: &Order) -> Result<Option<Prompted>> {
+        let Some(prompt) = self.prompt_of(order)? else { return Ok(None) };
+        if self.checks.book.performed_on(&prompt.id)?.is_some() {
+            return Ok(Some(Prompted::Repeated));
+        }
+        Ok(match &prompt.decision {
+            None if self.changes.unchanged(&prompt)?.is_empty() => None,
+            None => Some(Prompted::Undecided),
+            Some(decision) if decision.reason.is_none() => Some(Prompted::Accepted),
+            Some(_) => Some(Prompted::Repeated),
+        })
+    }
+
+    /// As the caller may see it. `None` for another system's order.
+    fn booking(&self, caller: &Caller, order: Arc<Order>) -> Result<Option<Booking>> {
         let Some(contacts) = self.orders.contacts_of(&order)? else { return Ok(None) };
-        let prompt = match order.prompt {
-            Some(id) if is_open(&order) && self.orders.holds(Viewer::Node, &order)? => self.checks.book.get(&id)?,
-            _ => None,
-        };
-        let performed = prompt.as_ref().map(|it| self.checks.book.performed_on(&it.id)).transpose()?.flatten();
-        let prompted = prompt.map(|it| match it.decision {
-            _ if performed.is_some() => Prompted::Repeated,
-            None => Prompted::Undecided,
-            Some(decision) if decision.reason.is_none() => Prompted::Accepted,
-            Some(_) => Prompted::Repeated,
-        });
+        let prompted = self.prompted(&order)?;
         let has_unmatched_study = self.orders.has_unmatched_study(&order)?;
-        Ok(Some(Booking {
-            resident_id: self.resident_id(&order.patient)?,
-            studies: self.orders.studies_for(&order)?,
-            order: self.with_present_details(order)?,
-            contacts,
-            prompted,
-            has_unmatched_study,
-        }))
+        let resident_id = self.resident_id(&order.patient)?;
+        let studies = self.orders.studies_for(&order)?;
+        let history = History::of(&self.orders.book.store, &order)?;
+        let mut order = self.with_present_details(order)?;
+        Arc::make_mut(&mut order).details.reason = history.shown_to(Author::of(caller));
+        Ok(Some(Booking { order, contacts, resident_id, prompted, has_unmatched_study, studies }))
+    }
+
+    /// One of the site's orders from this page.
+    fn registered(&self, caller: &Caller, accession: &str) -> Result<Arc<Order>> {
+        for order in self.orders.book.with_numbers([accession.to_owned()].iter()) {
+            if order.site == caller.site && self.orders.contacts_of(&order)?.is_some() {
+                return Ok(order);
+            }
+        }
+        Err(OrderError::NotFound.into())
     }
 
     fn find(&self, caller: &Caller, accession: &str) -> Result<Booking> {
-        let numbered = self.orders.book.with_numbers([accession.to_owned()].iter());
-        let mut own = numbered.into_iter().filter(|it| it.site == caller.site);
-        own.find_map(|it| self.booking(it).transpose()).unwrap_or_else(|| Err(OrderError::NotFound.into()))
+        Ok(self.booking(caller, self.registered(caller, accession)?)?.ok_or(OrderError::NotFound)?)
     }
 
     /// The order of a registration that can still be changed.
     fn waiting(&self, caller: &Caller, accession: &str) -> Result<Arc<Order>> {
-        let order = self.find(caller, accession)?.order;
+        let order = self.with_present_details(self.registered(caller, accession)?)?;
         let has_images = catalogue::study(self.orders.catalogue.view(), &order.study_uid)?.is_some();
         if is_open(&order) && !has_images { Ok(order) } else { Err(OrderError::Closed.into()) }
     }
@@ -242,8 +240,9 @@ impl Reception {
         };
         let patient = self.identify(caller, &new.patient, before.as_deref(), &accession)?;
         let examination = self.examination(caller, &new, &accession)?;
-        let reason = reason(caller, &new, before.as_deref())?;
-        let details = OrderDetails { patient: patient.record.clone(), reason, ..examination };
+        let history = before.as_ref().map(|order| History::of(&orders.book.store, order)).transpose()?;
+        let history = history.unwrap_or_default().edited(Author::of(caller), &new)?;
+        let details = OrderDetails { patient: patient.record.clone(), reason: history.text(), ..examination };
         before.iter().try_for_each(|it| referred::require_same_slot(it, &details))?;
         self.refuse_duplicate(caller, &details, patient.number.as_ref())?;
         // First, since the order check looks the patient up under the number.
@@ -261,15 +260,16 @@ impl Reception {
                 order.start_over(orders.book.now());
             }
             ORDER_CONTACTS.put(&orders.book.store, &mut batch, &order.id, &contacts);
+            history.put(&orders.book.store, &mut batch, &order);
             let detail = match corrected {
                 Some(_) => message!("corrected examination {accession}"),
                 None => message!("registered examination {accession}"),
             };
             orders.audit.stage(&mut batch, caller, Action::OrderChanged, &about(&order), &detail)?;
-            orders.book.put(vec![order], batch)?
+            orders.put_orders(vec![order], batch)?
         };
         orders.input.bring_forward(&patient.local);
-        let booking = self.find(caller, &accession).map(|booking| booking.shown_to(caller));
+        let booking = self.find(caller, &accession);
         orders.audit.durable(ticket).await.and(booking)
     }
 
@@ -281,9 +281,9 @@ impl Reception {
             let order = Arc::unwrap_or_clone(self.waiting(caller, accession)?);
             let detail = message!("cancelled examination {accession}");
             orders.audit.stage(&mut batch, caller, Action::OrderChanged, &about(&order), &detail)?;
-            orders.book.put(vec![orders.closed(order, OrderState::Cancelled)], batch)?
+            orders.put_orders(vec![orders.closed(order, OrderState::Cancelled)], batch)?
         };
         orders.audit.durable(ticket).await?;
-        Ok(self.find(caller, accession)?.shown_to(caller))
+        self.find(caller, accession)
     }
 }

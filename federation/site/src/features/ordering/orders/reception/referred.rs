@@ -180,7 +180,7 @@ impl Reception {
                 _ => continue,
             };
             orders.audit.stage(&mut batch, &it.desk, Action::OrderChanged, &about(&changed), &detail)?;
-            orders.book.put(vec![changed], batch)?;
+            orders.put_orders(vec![changed], batch)?;
         }
         Ok(found)
     }
@@ -219,7 +219,7 @@ impl Reception {
         ORDER_CONTACTS.put(&orders.book.store, &mut batch, &order.id, &contacts);
         let detail = message!("registered examination {accession}");
         orders.audit.stage(&mut batch, &it.desk, Action::OrderChanged, &about(&order), &detail)?;
-        orders.book.put(vec![order], batch).map(|_| Placement::Waiting)
+        orders.put_orders(vec![order], batch).map(|_| Placement::Waiting)
     }
 }
 
