@@ -25,7 +25,7 @@ pub struct ScreeningVersions {
     pub items: Vec<ScreeningVersion>,
     /// The warnings of the patient's cancelled orders, which count until a clinician answers. Not for a registrar.
     pub carried: Option<ScreeningEntry>,
-    /// The contrast entries that were corrected or withdrawn, newest first. Empty for a registrar.
+    /// The contrast entries that were corrected or withdrawn, newest first, each with its own time. Empty for a registrar.
     pub doses: Vec<ContrastRecord>,
     /// Empty for a clinician.
     pub limits: Vec<ScreeningLimit>,

@@ -14,7 +14,7 @@ export const ACCESS_TEXT = {
     '请联系接诊医师或登记处登记就诊。',
   ],
   restrictedStudy: ['Restricted study', '受限检查'],
-  restrictedHelp: ["Details need the patient's own consent", '需患者本人授权方可查看详情'],
+  restrictedHelp: ['The patient has not allowed this hospital to see the details', '患者未授权本院查看详情'],
   restrictedAt: ['Restricted studies at {site}', '{site}的受限检查'],
   askHolder: ['Ask the hospital', '向该院申请'],
   askDirectly: ['Ask a hospital directly', '直接向医院申请'],

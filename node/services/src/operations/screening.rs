@@ -126,10 +126,12 @@ impl Operations {
             is_addition: save.author == Author::Desk,
             entry: self.screening_entry(save.answered),
         };
+        let earlier_dose =
+            |dose: Exposure| ContrastRecord { time: rfc3339(dose.changed.0), ..self.contrast_record(dose) };
         ScreeningVersions {
             items: versions.saves.into_iter().map(shown).collect(),
             carried: versions.carried.map(|carried| self.screening_entry(carried)),
-            doses: versions.doses.into_iter().map(|dose| self.contrast_record(dose)).collect(),
+            doses: versions.doses.into_iter().map(earlier_dose).collect(),
             limits: versions.limits.into_iter().map(limit_shown).collect(),
         }
     }
