@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::access::SecondPerson;
+use crate::audit::AuditGap;
 use crate::operation::operations;
 
 operations! {
@@ -12,6 +13,10 @@ operations! {
         /// List the users' looks that have no reason, and the hospitals that opened unusually many patients.
         #[http(Get "/access-reviews", Audit)]
         async fn access_review() -> AccessReview;
+
+        /// List the periods whose audit records may have been lost in a restore, oldest first.
+        #[http(Get "/audit/gaps", Audit)]
+        async fn audit_gaps() -> Vec<AuditGap>;
 
         /// Have a colleague admit the caller's looks at one patient for 24 hours.
         ///

@@ -122,7 +122,7 @@ const TEXT = {
     '{hospital}调阅过本次检查，目前无法确认该院的查看记录是否齐全。可稍后再看，或向该院查询。',
     '{hospital} has retrieved this examination, and some of its views may be missing here. Look again later, or ask that hospital.',
   ],
-  accessesCut: ['仅显示最近的记录。完整记录请到医院服务台查询。', "Only the latest entries are shown. The hospital's desk has the rest."],
+  accessesCut: ['此处的记录可能不完整。如需核实，请到医院服务台查询。', "Some entries may be missing here. To check, ask at the hospital's desk."],
 
   consent: ['跨院调阅授权', 'Consent for other hospitals'],
   consentOf: ['{hospital} · 患者 {patient}', '{hospital} · patient {patient}'],

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tessera_tests::{
-    A, ALLIANCE, B, C, D, Examination, Federation, Node, Phantom, Scratch, WORK_DEADLINE, copy_directory, files_below,
-    files_with, flip, largest, put_back, study_entries, tessera, wait_until, warns,
+    A, ALLIANCE, B, C, Client, D, Examination, Federation, Node, Phantom, Scratch, WORK_DEADLINE, copy_directory,
+    files_below, files_with, flip, largest, put_back, study_entries, tessera, wait_until, warns,
 };
 
 const CORE: [usize; 3] = [A, B, C];
@@ -238,6 +238,8 @@ fn a_single_hospital_is_restored_from_scheduled_encrypted_backups_with_its_key_f
     for study in &studies[..2] {
         assert!(node.history(&study.patient("SITEA")).iter().any(|found| found["study_uid"] == study.study.as_str()));
     }
+    let gaps = Client::new_user(&node, "officer", &["--role", "privacy-officer"]).get("/api/v1/audit/gaps").json();
+    assert_eq!(gaps.as_array().map(Vec::len), Some(1), "{gaps}");
     node.kill();
     node.run(&["backup"]).success();
     restore(&["--drill"]).success().says("2 studies");

@@ -128,7 +128,7 @@ const API: &[(&str, &str)] = &[
          GET /research/projects/{id}/studies, GET /research/projects/{id}/manifest, \
          POST /research/projects/{id}/acknowledgement, POST /research/safe-private-projects",
     ),
-    (AUDIT, "GET /flagged-uses, GET /access-reviews, GET /sensitivity-proposals"),
+    (AUDIT, "GET /flagged-uses, GET /access-reviews, GET /audit/gaps, GET /sensitivity-proposals"),
     ("privacy-officer", "GET /research/applications/{id}/texts, POST /research/applications/{id}/texts"),
     ("privacy-officer", "GET /research/applications, POST /research/applications/{id}/decision"),
     ("regulator administrator", "GET /oversight/reports, POST /oversight/reports"),

@@ -27,6 +27,7 @@ export const SECURITY_TEXT = {
   controlsMet: ['Every control is met.', '各控制项均已满足。'],
   controlsUnmet: ['Controls that are not met: {count}', '有 {count} 个控制项未满足'],
   controlsLimit: ['This checks only this node’s settings. It is no certification.', '本页只检查本节点的设置，不代表通过等级保护测评。'],
+  auditIncomplete: ['The audit trail may be incomplete', '审计记录可能不完整'],
   auditGap: ['The node was restored. Any records between {from} and {until} are lost here.', '节点曾从备份恢复，{from} 至 {until} 之间的记录（如有）已不在本节点。'],
   auditGapBefore: ['The node was restored. Records before {until} may be missing.', '节点曾从备份恢复，{until} 之前的记录可能缺失。'],
   verifiedSm3: ['Days whose SM3 digest also matches: {days}.', '其中 {days} 天的 SM3 摘要核对一致。'],

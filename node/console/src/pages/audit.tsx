@@ -1,5 +1,5 @@
 // Searches, exports and verifies the audit trail and the site's disclosures.
-import { useMutation } from '@tanstack/react-query';
+import { useMutation, useQuery } from '@tanstack/react-query';
 import { Button, Input, Tabs, Tag } from 'antd';
 import { type FormEvent, useState } from 'react';
 import { api, call, type Schema } from '../api/client';
@@ -74,6 +74,7 @@ export function Audit() {
       </form>
       <Failure error={exportList.error} />
       <Failure error={verify.error} />
+      <Gaps />
       {verify.data && <Verification result={verify.data} />}
       {isName ? <Notice type="warning" title={t('auditNeedsId')} />
         : <Tabs destroyOnHidden items={tabs} activeKey={showsFlagged ? 'flagged' : list} onChange={select} />}
@@ -81,11 +82,18 @@ export function Audit() {
   );
 }
 
+/** Without them, a search would read as the whole truth. */
+function Gaps() {
+  const { t } = useText();
+  const { data, error, refetch } = useQuery({ queryKey: ['audit-gaps'], queryFn: () => call(api.GET('/audit/gaps')) });
+  const lines = data?.map(({ from, until }) =>
+    from ? t('auditGap', { from: formatTime(from), until: formatTime(until) }) : t('auditGapBefore', { until: formatTime(until) }));
+  return lines?.length ? <Notice type="warning" title={t('auditIncomplete')} lines={lines} /> : <Failure error={error} retry={refetch} />;
+}
+
 function Verification({ result }: { result: Schema['AuditVerification'] }) {
   const { t } = useText();
   const lines = [
-    ...result.gaps.map(({ from, until }) =>
-      from ? t('auditGap', { from: formatTime(from), until: formatTime(until) }) : t('auditGapBefore', { until: formatTime(until) })),
     ...result.days_differing.map(day => t('daysDiffering', { day: day.slice(0, 10) })),
     ...result.days_missing.map(day => t('daysMissing', { day: day.slice(0, 10) })),
   ];

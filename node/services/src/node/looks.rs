@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tessera_api::Result;
 use tessera_api::access::SecondPerson;
+use tessera_api::audit::AuditGap;
 use tessera_api::internal::{AccessReview, LookApi, LookConfirmation, SelfDeclaredAccess, UnusualVolume};
 use tessera_policy::Identifier;
 use tessera_site::internal::{HospitalDay, UserDay, looks, second_person_of_look, strict_privacy};
@@ -47,6 +48,10 @@ impl LookApi for Context {
             hospitals: review.hospitals.into_iter().map(of_hospital).collect(),
             nodes_not_enforcing: strict_privacy(self.site()).nodes_not_enforcing()?,
         })
+    }
+
+    async fn audit_gaps(&self) -> Result<Vec<AuditGap>> {
+        Ok(self.site().users.audit.gaps()?.into_iter().map(Into::into).collect())
     }
 
     async fn confirm_look(&self, body: LookConfirmation) -> Result<()> {

@@ -3,10 +3,11 @@
 use tessera_policy::{Purpose, Role};
 
 use super::{PERSON, Scene};
+use crate::catalogue;
 use crate::catalogue::copies::Closed;
 use crate::features::recalls::Cause;
 use crate::features::reconciliation::wire::Body;
-use crate::tests::harness::{A, B, EXAMINED, STUDY, ok};
+use crate::tests::harness::{A, B, EXAMINED, HOUR_MS, STUDY, ok};
 
 #[test]
 fn a_restored_requester_gets_exactly_the_recalls_that_it_lost() {
@@ -47,6 +48,22 @@ fn a_restored_holder_recalls_what_it_disclosed_after_its_backup() {
         assert_eq!(Vec::from_iter(listed.iter().map(|it| it.user.user().as_str())), ["doctor"]);
         assert_eq!(scene.why_closed(B, &doctor, Purpose::Treatment), Some(Closed::Moved));
     }
+}
+
+#[test]
+fn a_returned_disclosure_has_its_own_time_in_a_log_that_admits_its_gap() {
+    let mut scene = Scene::linked();
+    let doctor = scene.account(B, "doctor", Role::Physician, None);
+    let backup = scene[A].host.disk.image();
+    scene.fetch(&doctor, PERSON).unwrap();
+    let fetched = scene.now();
+    scene.executor.advance(HOUR_MS);
+    scene.0.roll_back(A, &backup);
+    scene.reconcile();
+    let study = catalogue::study(scene[A].base.catalogue.view(), EXAMINED).unwrap().unwrap();
+    let (accesses, is_incomplete) = scene[A].users.audit.accesses(&study).unwrap();
+    assert_eq!(Vec::from_iter(accesses.iter().map(|access| access.time <= fetched)), [true]);
+    assert!(is_incomplete);
 }
 
 #[test]

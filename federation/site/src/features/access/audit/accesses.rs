@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use tessera_consensus::{NodeId, SiteId, UnixMillis};
 use tessera_policy::{BasisKind, Purpose, Role};
 
-use super::disclosures::REPORTS_ONLY;
+use super::disclosures::{REPORTS_ONLY, RETURNED};
 use super::{Action, Audit, CopyLook, Disclosed, Event, Lookup};
 use crate::Result;
 use crate::catalogue::{self, StudyRecord};
@@ -73,13 +73,25 @@ impl Access {
     }
 }
 
-/// The audit record of a disclosure does not name it, so this takes its user's nearest in time.
+/// The audit record of a disclosure does not name it, but has its user and its purpose.
+fn may_describe(record: &StudyAccessRecord, disclosed: &Disclosed) -> bool {
+    let Some((site, purpose)) = &record.recipient else { return false };
+    let user = record.user.rsplit_once('@').map(|(user, _)| user);
+    disclosed.requester == *site && disclosed.purpose == *purpose && user == Some(disclosed.user.user().as_str())
+}
+
+/// Gives the record of a returned disclosure the time of the latest one that fits, which no other record then gets.
+fn date_returned(access: &mut Access, returned: &mut Vec<&Disclosed>) {
+    let fitting = returned.iter().enumerate().filter(|(_, disclosed)| may_describe(&access.record, disclosed));
+    if let Some((index, _)) = fitting.max_by_key(|(_, disclosed)| disclosed.requested) {
+        access.record.time = access.record.time.min(returned.swap_remove(index).requested);
+    }
+    access.basis = None;
+}
+
+/// Of its user's disclosures, the nearest in time counts.
 fn basis_of_disclosure(record: &StudyAccessRecord, disclosures: &[Disclosed]) -> Option<BasisKind> {
-    let (site, purpose) = record.recipient.as_ref()?;
-    let (user, _) = record.user.rsplit_once('@')?;
-    let users = disclosures.iter().filter(|disclosed| {
-        disclosed.requester == *site && disclosed.purpose == *purpose && disclosed.user.user().as_str() == user
-    });
+    let users = disclosures.iter().filter(|disclosed| may_describe(record, disclosed));
     let nearest = users.min_by_key(|disclosed| disclosed.requested.0.abs_diff(record.time.0))?;
     nearest.grounds.as_ref().map(|grounds| grounds.kind())
 }
@@ -164,6 +176,7 @@ impl Audit {
             all.sort_by_key(|it| it.time_ms);
         }
         let disclosures = self.disclosures_of(&study.description.study, &patient)?;
+        let mut returned = Vec::from_iter(disclosures.iter().filter(|disclosed| disclosed.grounds.is_none()));
         let mut records = Vec::new();
         for stored in all.into_iter().rev() {
             let event = stored.event(&self.config.default_site().id);
@@ -172,13 +185,15 @@ impl Audit {
             if stored.exports_all()
                 || stored.identifiers.first().is_some_and(|it| !it.kind().is_person_wide() && patient.contains(it))
             {
-                records.push(Access::of(stored, &event, &disclosures));
+                let mut access = Access::of(stored, &event, &disclosures);
+                if event.action == Action::Disclosed && event.detail.starts_with(RETURNED) {
+                    date_returned(&mut access, &mut returned);
+                }
+                records.push(access);
             }
         }
-        // A look that was reported late has an earlier time than its place in the trail.
-        if records.iter().any(|access| access.is_of_copy) {
-            records.sort_by_key(|access| Reverse(access.record.time));
-        }
+        // What was reported late has an earlier time than its place in the trail.
+        records.sort_by_key(|access| Reverse(access.record.time));
         Ok((records, is_cut || is_full(&numbers)))
     }
 }

@@ -158,7 +158,7 @@ impl Audit {
         RETURNED_DISCLOSURES.put(&self.store, &mut batch, &id, &request);
         self.index_disclosure(&mut batch, RETURNED_DISCLOSURES.name_hash(&self.store, &id), &request, patient);
         self.store.submit(batch)?;
-        self.submit_sent(&request, Action::Disclosed, "sent before the restore")
+        self.submit_sent(&request, Action::Disclosed, super::disclosures::RETURNED)
     }
 
     fn requests_at(&self, record: NameHash) -> Result<Vec<RetrievalRequest>> {

@@ -14,6 +14,8 @@ use crate::{Caller, Result, catalogue, message};
 
 /// How the detail of a holder's `report_read` begins.
 pub(super) const REPORTS_ONLY: &str = "only the reports were sent";
+/// And that of a disclosure that a restore had lost. The record has the time of its return.
+pub(super) const RETURNED: &str = "sent before the restore";
 
 tables! {
     /// Disclosure: the signed request that led to it.
