@@ -7,7 +7,7 @@ use super::screening::{dose, order, person};
 use super::*;
 use crate::features::consultation::referrals::Step as Act;
 use crate::features::orders::authorship::SAVES_KEPT_MAX;
-use crate::features::orders::{NewBooking, OrderError, StatedPatient};
+use crate::features::orders::{NewBooking, OrderChange, OrderDetails, OrderError, OrderRequest, StatedPatient};
 use crate::features::screening::Sheet;
 use crate::internal::{Answer, Author, Versions, order_versions, referral_versions};
 use crate::tests::harness::error_code;
@@ -161,6 +161,30 @@ fn warnings_survive_a_cancellation_and_reassuring_answers_are_asked_again() {
         assert!(nurse.read().warnings.is_empty());
         assert_eq!(nurse.versions().carried.unwrap().by, "nurse");
     }
+}
+
+#[test]
+fn carried_warnings_leave_when_a_wrong_link_is_removed() {
+    let world = World::with_study();
+    let node = &world[B];
+    let rows = ["HOSPITAL-B,B7,resident,000000198001010021", "HOSPITAL-B,B8,resident,000000198001010021"];
+    node.load_rows(&rows);
+    let first = order(node, person("B7"), "P1");
+    Page::of(node, Role::Nurse, &first).save(risks()).unwrap();
+    let cancellation = OrderRequest {
+        change: OrderChange::Cancel,
+        details: OrderDetails { patient: person("B7"), placer_number: "P1".into(), ..OrderDetails::default() },
+        study_uid: String::new(),
+        sent: String::new(),
+        prefetch_max: 0,
+    };
+    ok(node.orders.apply(&node.caller(), &[cancellation]));
+    let others = order(node, person("B8"), "P2");
+    let own = order(node, person("B7"), "P3");
+    let is_warned = |sheet| Page::of(node, Role::Nurse, sheet).read().warnings.contains(&Warning::Reaction);
+    assert_eq!([&own, &others].map(is_warned), [true, true]);
+    node.remove_rows(&rows[1..]);
+    assert_eq!([&own, &others].map(is_warned), [true, false]);
 }
 
 #[test]

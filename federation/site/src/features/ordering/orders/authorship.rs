@@ -175,10 +175,6 @@ impl Layers {
         Self { own, ..Self::default() }
     }
 
-    pub fn into_own(self) -> Option<Answered> {
-        self.own
-    }
-
     fn clinical(&self) -> Option<&Answered> {
         self.own.as_ref().or(self.referred.as_ref())
     }

@@ -1,23 +1,27 @@
 //! Carries clinicians' screening warnings from a patient's cancelled orders to the open ones.
 //!
 //! Whoever may cancel an order and place it again cannot clear a warning that way. Reassuring answers are asked again,
-//! because the order may have been cancelled for naming the wrong patient.
+//! because the order may have been cancelled for naming the wrong patient. A warning stays its own patient's, so it
+//! leaves another's order when a wrong merge is undone.
 
 use std::collections::BTreeMap;
 
 use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::authorship::with_warnings_of;
+use super::authorship::{Author, with_warnings_of};
 use super::service::is_open;
 use super::{Answered, Order, OrderState, Orders, PersonIds};
 use crate::Result;
 use crate::features::work_items::OrderId;
 use crate::store::tables;
 
+/// By the ID of the patient who answered.
+type Warnings = BTreeMap<Identifier, Answered>;
+
 tables! {
-    /// Order: the screening warnings of its patient's cancelled orders, and that patient.
-    ORDER_CARRIED_ANSWERS: Table<OrderId, (Identifier, Answered)> {
+    /// Order: the screening warnings of its patient's cancelled orders.
+    ORDER_CARRIED_ANSWERS: Table<OrderId, Warnings> {
         number: 713, scope: Node, key: By(|id| id.to_vec()), format: Frozen, indexes: [],
         owner: Order, restore: Backup, correction: Kept, deletion: With(|order: &Order| [order.id]),
     }
@@ -34,8 +38,21 @@ impl Orders {
 
     /// They count until a clinician answers for the order, and do not follow it to another person.
     pub(crate) fn carried_answers(&self, order: &Order, person: &PersonIds) -> Result<Option<Answered>> {
-        let stored = ORDER_CARRIED_ANSWERS.get(&self.book.store, &order.id)?;
-        Ok(stored.filter(|(patient, _)| person.has_answered(patient, order)).map(|(_, answered)| answered))
+        Ok(self.carried_to(order, person)?.values().fold(None, with_warnings_of))
+    }
+
+    fn carried_to(&self, order: &Order, person: &PersonIds) -> Result<Warnings> {
+        let mut warnings = ORDER_CARRIED_ANSWERS.get(&self.book.store, &order.id)?.unwrap_or_default();
+        warnings.retain(|patient, _| person.has_answered(patient, order));
+        Ok(warnings)
+    }
+
+    /// A clinician's answers for the order, or else what was carried to it.
+    fn left_by(&self, cancelled: &Order, person: &PersonIds) -> Result<Warnings> {
+        match self.saves_of(cancelled, person)?.into_iter().find(|save| save.author == Author::Clinician) {
+            Some(save) => Ok(Warnings::from([(save.patient, save.answered)])),
+            None => self.carried_to(cancelled, person),
+        }
     }
 
     fn carry_warnings(&self, batch: &mut Batch, order: &Order, changed: &[Order]) -> Result<()> {
@@ -49,18 +66,21 @@ impl Orders {
                 orders.remove(&new.id);
             }
         }
-        let mut warnings = Vec::new();
+        let mut left = Vec::new();
         for cancelled in orders.values().filter(|order| order.state == OrderState::Cancelled) {
-            warnings.extend(self.layers_of(cancelled, &person, None)?.into_own());
+            left.extend(self.left_by(cancelled, &person)?);
         }
-        if warnings.is_empty() {
+        if left.is_empty() {
             return Ok(());
         }
         for open in orders.values().filter(|order| is_open(order)) {
-            let carried = warnings.iter().fold(self.carried_answers(open, &person)?, with_warnings_of);
-            if let Some(carried) = carried {
-                ORDER_CARRIED_ANSWERS.put(&self.book.store, batch, &open.id, &(open.patient.clone(), carried));
+            let mut warnings = self.carried_to(open, &person)?;
+            for (patient, answered) in &left {
+                if let Some(gravest) = with_warnings_of(warnings.remove(patient), answered) {
+                    warnings.insert(patient.clone(), gravest);
+                }
             }
+            ORDER_CARRIED_ANSWERS.set(&self.book.store, batch, &open.id, Some(&warnings).filter(|all| !all.is_empty()));
         }
         Ok(())
     }
