@@ -72,8 +72,9 @@ fn a_demo_says_at_once_which_node_ended_and_why() {
     let scratch = Scratch::new();
     let (folder, kept) = (scratch.folder("temporary"), scratch.path().join("temporary/kept"));
     let mut demo = demo(&folder, &["--once", "--keep", &kept.display().to_string()]);
-    let b = nodes_below(&kept.join("hospital-b"));
-    let killed = Command::new("kill").args(["-9", &b[0].to_string()]).status();
+    // A starting node executes itself again, and has no command line meanwhile.
+    let b = wait_until("hospital B's node", WORK_DEADLINE, || nodes_below(&kept.join("hospital-b")).pop());
+    let killed = Command::new("kill").args(["-9", &b.to_string()]).status();
     assert!(killed.expect("kill(1) is there").success());
     let status = wait_until("the demo to fail", WORK_DEADLINE, || demo.ended());
     assert_eq!(status.code(), Some(1));
