@@ -296,6 +296,18 @@ impl PatientKeys {
         Ok(keys)
     }
 
+    /// Whether [`Self::at_hand`] has the key of each year in which the local ledger can have records.
+    pub(crate) fn has_all_at_hand(&self, identifier: &Identifier) -> Result<bool> {
+        let keys = self.at_hand(identifier)?;
+        for year in self.ledger.domain().founding_year..=self.last_year_in_ledger()? {
+            let is_generated = newest_year_with_key(&self.ledger, year)? == year;
+            if is_generated && keys.iter().all(|key| key.year() != year) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     async fn of_years(
         &self,
         identifier: &Identifier,

@@ -20,6 +20,7 @@ use crate::features::indicators::PromptCounts;
 use crate::features::policy::PolicyDocument;
 use crate::features::recognition::{AlertKind, CheckGap, CheckState, Choice, OrderCheck, Prompt};
 use crate::features::registration::EraseStudy;
+use crate::patient_keys::Caching;
 use crate::{Caller, DAY_MS, Result};
 
 fn check(world: &World, at: usize, order: &str) -> OrderCheck {
@@ -142,6 +143,24 @@ fn a_restart_neither_ends_an_offer_nor_hides_an_opt_out() {
         }
         let decisions = &world[B].recognition.decisions;
         assert!(decisions.offered(&earlier).unwrap().is_empty(), "without the keys, a refusal is unknown");
+        assert_eq!(ok(crate::internal::still_offered(decisions, &earlier)).is_empty(), is_refused);
+    }
+}
+
+#[test]
+fn last_years_keys_do_not_show_that_the_patient_still_agrees() {
+    for is_refused in [false, true] {
+        let world = World::with_assessed_study();
+        let earlier = prompt(&world, B);
+        ok(world[B].base.keys.for_reading(&patient(1), Caching::Store));
+        world.executor.advance(230 * DAY_MS);
+        world.commit_times(2);
+        if is_refused {
+            let id = patient(1).reveal_command_form();
+            world.while_committing(world[A].consent.consents.opt_out(&world[A].caller(), &id, None)).unwrap();
+        }
+        let decisions = &world[B].recognition.decisions;
+        assert!(decisions.offered(&earlier).unwrap().is_empty(), "a refusal may lie under this year's key");
         assert_eq!(ok(crate::internal::still_offered(decisions, &earlier)).is_empty(), is_refused);
     }
 }

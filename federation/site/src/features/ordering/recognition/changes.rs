@@ -48,7 +48,7 @@ impl StudyChanges {
     /// Whether this node has the keys to read what the prompt's patient has refused.
     pub(crate) fn can_read_refusals(&self, prompt: &Prompt) -> Result<bool> {
         for identifier in &prompt.identifiers {
-            if self.persons.keys.at_hand(identifier)?.is_empty() {
+            if !self.persons.keys.has_all_at_hand(identifier)? {
                 return Ok(false);
             }
         }
