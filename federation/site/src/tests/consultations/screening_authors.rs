@@ -164,6 +164,32 @@ fn warnings_survive_a_cancellation_and_reassuring_answers_are_asked_again() {
 }
 
 #[test]
+fn the_desks_own_warning_survives_a_cancellation_unless_it_was_corrected() {
+    let reaction = |answer: bool| Answers { reaction: Some(answer), ..Answers::default() };
+    // Who answers the question about an earlier reaction how; whether the next order warns.
+    let table: [(&[(Role, bool)], bool); 4] = [
+        (&[(Role::Registrar, true)], true),
+        (&[(Role::Nurse, false), (Role::Registrar, true)], true),
+        (&[(Role::Registrar, true), (Role::Registrar, false)], false),
+        (&[(Role::Registrar, true), (Role::Nurse, false)], false),
+    ];
+    for (saves, is_warned) in table {
+        let world = World::with_study();
+        let node = &world[B];
+        node.new_user_at("hospital-b", "physician", Role::Physician);
+        let desk = node.signed_in("registrar", Role::Registrar);
+        let sheet_of = |accession: &str| ok(node.screening().list(&desk, accession)).0.remove(0);
+        let first = register(node, &desk, None, "CT-CHEST", "咳嗽").unwrap();
+        for (role, answer) in saves {
+            Page::of(node, *role, &sheet_of(&first)).save(reaction(*answer)).unwrap();
+        }
+        ok(node.feeds.reception.cancel(&desk, &first));
+        let next = sheet_of(&register(node, &desk, None, "CT-CHEST", "咳嗽").unwrap());
+        assert_eq!(next.warnings.contains(&Warning::Reaction), is_warned, "{saves:?}");
+    }
+}
+
+#[test]
 fn carried_warnings_leave_when_a_wrong_link_is_removed() {
     let world = World::with_study();
     let node = &world[B];

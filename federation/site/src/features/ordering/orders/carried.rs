@@ -1,4 +1,4 @@
-//! Carries clinicians' screening warnings from a patient's cancelled orders to the open ones.
+//! Carries screening warnings from a patient's cancelled orders to the open ones.
 //!
 //! Whoever may cancel an order and place it again cannot clear a warning that way. Reassuring answers are asked again,
 //! because the order may have been cancelled for naming the wrong patient. A warning stays its own patient's, so it
@@ -27,6 +27,12 @@ tables! {
     }
 }
 
+fn add_warnings(warnings: &mut Warnings, patient: &Identifier, answered: &Answered) {
+    if let Some(gravest) = with_warnings_of(warnings.remove(patient), answered) {
+        warnings.insert(patient.clone(), gravest);
+    }
+}
+
 impl Orders {
     /// Stores orders that were placed, changed or cancelled. Hold the lock.
     pub(super) fn put_orders(&self, changed: Vec<Order>, mut batch: Batch) -> Result<Ticket> {
@@ -47,12 +53,17 @@ impl Orders {
         Ok(warnings)
     }
 
-    /// A clinician's answers for the order, or else what was carried to it.
+    /// A clinician's answers for the order, or else what was carried to it, with the warnings that the desk has added.
     fn left_by(&self, cancelled: &Order, person: &PersonIds) -> Result<Warnings> {
-        match self.saves_of(cancelled, person)?.into_iter().find(|save| save.author == Author::Clinician) {
-            Some(save) => Ok(Warnings::from([(save.patient, save.answered)])),
-            None => self.carried_to(cancelled, person),
+        let saves = self.saves_of(cancelled, person)?;
+        let mut warnings = match saves.iter().find(|save| save.author == Author::Clinician) {
+            Some(save) => Warnings::from([(save.patient.clone(), save.answered.clone())]),
+            None => self.carried_to(cancelled, person)?,
+        };
+        if let Some(added) = saves.first().filter(|save| save.author == Author::Desk) {
+            add_warnings(&mut warnings, &added.patient, &added.answered);
         }
+        Ok(warnings)
     }
 
     fn carry_warnings(&self, batch: &mut Batch, order: &Order, changed: &[Order]) -> Result<()> {
@@ -76,9 +87,7 @@ impl Orders {
         for open in orders.values().filter(|order| is_open(order)) {
             let mut warnings = self.carried_to(open, &person)?;
             for (patient, answered) in &left {
-                if let Some(gravest) = with_warnings_of(warnings.remove(patient), answered) {
-                    warnings.insert(patient.clone(), gravest);
-                }
+                add_warnings(&mut warnings, patient, answered);
             }
             ORDER_CARRIED_ANSWERS.set(&self.book.store, batch, &open.id, Some(&warnings).filter(|all| !all.is_empty()));
         }
