@@ -14,7 +14,7 @@ const catalogue = join(root, 'federation/site/messages');
 const contents = ['catalogue', 'decode', 'message', 'tables', 'terms', 'text'].map(name => `export * from './${name}';`).join('');
 const [bundle] = createRequire(join(cache, 'console/'))('esbuild')
   .buildSync({ stdin: { contents, resolveDir: join(root, 'node/console/src/i18n') }, alias: { catalogue }, bundle: true, format: 'esm', write: false }).outputFiles;
-const { COLUMNS, ERRORS, MESSAGES, TERMS, TEXT, chinese: fromCode, hasEnglish, inChinese, rowsOf, tableInChinese } = await import(`data:text/javascript,${encodeURIComponent(bundle.text)}`);
+const { COLUMNS, ERRORS, MESSAGES, TERMS, TEXT, chinese: fromCode, hasEnglish, inChinese, rowsOf, tableInChinese, withNotes } = await import(`data:text/javascript,${encodeURIComponent(bundle.text)}`);
 
 /** Only programs get these errors. */
 const FOR_PROGRAMS = /^(cds|fhir|intake)\./;
@@ -106,6 +106,8 @@ for (const [message, chinese] of [
   [coded('health.failed'), '从未'],
 ]) assert.equal(fromCode(message), chinese);
 for (const code of ['expiry.expired', 'expiry.expiring']) assert.doesNotMatch(fromCode(coded(code, plain('X'), plain('2027-12-31T22:32:57Z'))), /Z/);
+assert.equal(withNotes('user\r\n', ['lost, $&']), 'user\r\n"lost, $&"\r\n');
+assert.equal(withNotes('user\r\nli\r\nwu\r\n', ['lost']), 'user\r\n"lost"\r\nli\r\nwu\r\n');
 assert.equal(tableInChinese('user,detail,number\r\n"a,""b""\n",2 objects,\r\n'), '"用户","详情","序号"\r\n"a,""b""\n","2 个影像文件",\r\n');
 
 for (const fault of new Set(faults)) console.error(fault);

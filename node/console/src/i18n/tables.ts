@@ -111,7 +111,15 @@ export function tableInChinese(table: string, columns = COLUMNS): string {
   });
 }
 
-export async function downloadTable(name: string, content: Blob, columns = COLUMNS) {
+/** Puts each note in a row of its own below the header, where it is seen however long the table is. */
+export function withNotes(table: string, notes: string[]): string {
+  const rows = notes.map(note => `${csvCell(note)}\r\n`).join('');
+  return table.replace('\n', () => `\n${rows}`);
+}
+
+export async function downloadTable(name: string, content: Blob, columns = COLUMNS, notes: string[] = []) {
   const isChinese = document.documentElement.lang.startsWith('zh');
-  download(name, isChinese ? new Blob(['\ufeff', tableInChinese(await content.text(), columns)], { type: 'text/csv' }) : content);
+  const written = await content.text();
+  const table = isChinese ? tableInChinese(written, columns) : written;
+  download(name, new Blob(['\ufeff', withNotes(table, notes)], { type: 'text/csv' }));
 }

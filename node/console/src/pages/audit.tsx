@@ -12,7 +12,7 @@ import { PagedTable, usePages } from '../components/table';
 import { Readable, Technical } from '../components/technical';
 import { formatTime, halfWidth } from '../format';
 import { shownId, useText } from '../i18n';
-import { downloadTable } from '../i18n/tables';
+import { COLUMNS, downloadTable } from '../i18n/tables';
 import { FlaggedUses, useFlaggedUses } from './security/flagged_uses';
 
 /** `id` differs for each search, so that repeating one reads again. */
@@ -31,10 +31,14 @@ export function Audit() {
   const [isName, setIsName] = useState(false);
   const [showsFlagged, setShowsFlagged] = useState(false);
   const flagged = useFlaggedUses();
+  const describeGap = useGapText();
   const verify = useMutation({ mutationFn: () => call(api.POST('/audit/verification')) });
   const exportList = useMutation({
-    mutationFn: () => call(api.POST(`/${list}/export`, { body: search.body, parseAs: 'blob' })),
-    onSuccess: content => downloadTable(`${list}.csv`, content),
+    async mutationFn() {
+      const content = await call(api.POST(`/${list}/export`, { body: search.body, parseAs: 'blob' }));
+      const gaps = await call(api.GET('/audit/gaps'));
+      await downloadTable(`${list}.csv`, content, COLUMNS, gaps.map(describeGap));
+    },
   });
 
   function submit(event: FormEvent<HTMLFormElement>) {
@@ -82,12 +86,18 @@ export function Audit() {
   );
 }
 
+function useGapText(): (gap: Schema['AuditGap']) => string {
+  const { t } = useText();
+  return ({ from, until }) =>
+    from ? t('auditGap', { from: formatTime(from), until: formatTime(until) }) : t('auditGapBefore', { until: formatTime(until) });
+}
+
 /** Without them, a search would read as the whole truth. */
 function Gaps() {
   const { t } = useText();
+  const describeGap = useGapText();
   const { data, error, refetch } = useQuery({ queryKey: ['audit-gaps'], queryFn: () => call(api.GET('/audit/gaps')) });
-  const lines = data?.map(({ from, until }) =>
-    from ? t('auditGap', { from: formatTime(from), until: formatTime(until) }) : t('auditGapBefore', { until: formatTime(until) }));
+  const lines = data?.map(describeGap);
   return lines?.length ? <Notice type="warning" title={t('auditIncomplete')} lines={lines} /> : <Failure error={error} retry={refetch} />;
 }
 
