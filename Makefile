@@ -60,7 +60,7 @@ RELEASES ?= 8905e2b 35aa1ad fc1cb8f1 dcb9a69c
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-slots bench-access bench-gateway \
 	bench-wan bench-console bench-corrections bench-follow-ups bench-research bench-scale test-upgrade package test-package test-portable test-git-install fuzz \
 	test-one test-long qualify cargo lint style clippy doc simnet-alone all-targets campaign long-campaign suite fmt deny bootstrap \
-	compilers rocksdb static-checks screenshots bench-cloud bench-keys bench-lease bench-film bench-algorithms bench-meeting bench-oversight rehearsal
+	compilers rocksdb static-checks screenshots bench-cloud bench-keys bench-standby bench-lease bench-film bench-algorithms bench-meeting bench-oversight rehearsal
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -287,6 +287,10 @@ bench-keys: $(if $(filter dev,$(PROFILE)),build,release) ## A first lookup with 
 	$(CARGO_FRESH) build --locked --workspace --all-targets
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_keys
 
+bench-standby: $(if $(filter dev,$(PROFILE)),build,release) ## What an idle primary and its standby write in a day
+	$(CARGO_FRESH) build --locked --workspace --all-targets
+	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_standby
+
 bench-lease: $(if $(filter dev,$(PROFILE)),build,release) ## What the renewal of a lease adds to opening a working copy, at 100 ms round trip
 	@tests/bootstrap.sh network
 	$(CARGO_FRESH) build --locked --workspace --all-targets
@@ -316,7 +320,7 @@ bench-film: $(if $(filter dev,$(PROFILE)),build,release) ## A patient's waits fo
 	$(CARGO_FRESH) build --locked --workspace --example bench_film
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_film
 
-bench: bench-slots bench-cloud bench-keys bench-lease bench-research bench-algorithms bench-meeting bench-film bench-console bench-corrections bench-follow-ups bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-oversight ## All benchmarks
+bench: bench-slots bench-cloud bench-keys bench-standby bench-lease bench-research bench-algorithms bench-meeting bench-film bench-console bench-corrections bench-follow-ups bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-oversight ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint

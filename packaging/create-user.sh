@@ -18,6 +18,7 @@ directory /var/lib/tessera 0700 "$user"
 directory /var/backups/tessera 0700 "$user"
 directory /var/spool/tessera 2770 "$user"
 directory /etc/tessera 0750 0
+directory /etc/tessera/keys 0700 "$user"
 
 # Before version 239 systemd does not know @system-service, so the unit's filter would refuse almost every system call.
 [ -z "$root" ] || exit 0

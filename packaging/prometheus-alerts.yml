@@ -147,7 +147,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The off-site copy {{ $labels.copy }} is behind or failing"
+          summary: "The continuous copy {{ $labels.copy }} is behind or failing"
           description: "`tessera off-site status` says why. Check the store, the link and the bandwidth limit."
       - alert: TesseraResultsUndelivered
         expr: tessera_warnings{kind="results"} > 0

@@ -37,6 +37,7 @@ mod repair;
 mod restrictions;
 mod results;
 mod retention;
+mod short_help;
 mod site;
 mod standby;
 mod tools;
@@ -121,6 +122,7 @@ pub struct Cli {
 
 /// Parses the process's arguments. Prints help, the version or a usage error and exits where clap would.
 pub fn parse() -> Cli {
+    short_help::print_if_asked();
     let mut command = command();
     let matches = command.get_matches_mut();
     Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit())
@@ -152,11 +154,11 @@ pub enum Command {
     RebuildArchive(Dir),
     /// Back the node up, while it runs; only what is new is copied
     Backup(Backup),
-    /// Restore a node from a backup, or check a backup
+    /// Restore a node from its backups and continuous copies, or check one
     Restore(Restore),
     /// Export the own images of a stopped node or a backup as DICOM files
     ExportImages(ExportImages),
-    /// Show and check the continuous off-site copies, and print their recovery sheets
+    /// Set up backups and the continuous copy, check it, and print its recovery sheet
     #[command(subcommand)]
     OffSite(OffSite),
     /// Keep a second machine ready to take over, and promote it
@@ -165,7 +167,7 @@ pub enum Command {
     /// Show the saving from lossless compression, or compress an existing archive
     #[command(subcommand)]
     Compression(Compression),
-    /// Heal a running node's damaged images from a backup or an off-site copy
+    /// Heal a running node's damaged images from a backup or a continuous copy
     Repair(Repair),
     /// List the studies to send again after a restore, or write them off
     MissingImages(MissingImages),
@@ -317,7 +319,7 @@ pub enum Command {
     /// Start a new epoch when the core can no longer certify
     #[command(subcommand)]
     Recovery(Recovery),
-    /// Store other hospitals' encrypted off-site copies
+    /// Store other hospitals' encrypted continuous copies
     #[command(subcommand)]
     Partner(Partner),
     /// Add the console, the viewer and the manual to a program that was installed without them

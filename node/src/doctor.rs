@@ -45,6 +45,8 @@ fn severity(result: &CheckResult) -> Option<HealthSeverity> {
 /// The words for JSON and for the terminal.
 fn verdict(result: &CheckResult) -> (&'static str, &'static str) {
     match severity(result) {
+        // Either the node is new, or a finding has the cause.
+        None if result.check == "unprotected" => ("good", "hint"),
         None => ("good", "ok"),
         Some(HealthSeverity::Warning) => ("attention", "WARN"),
         Some(_) => ("wrong", "FAIL"),

@@ -123,10 +123,18 @@ impl Running {
     }
 }
 
-async fn start(home: Home) -> anyhow::Result<Running> {
+/// Returns the configuration.
+fn prepare_directory(home: &Home) -> anyhow::Result<Config> {
     home.check_finished()?;
     home.check_in_service()?;
+    tessera_services::internal::keep_entries_with_their_site(home)?;
     let config = Config::read(&home.config())?;
+    tessera_member::internal::protect_keys_at_start(home)?;
+    Ok(config)
+}
+
+async fn start(home: Home) -> anyhow::Result<Running> {
+    let config = prepare_directory(&home)?;
     takeover::check_copies(&home, &config).await?;
     let secrets = home.load_secrets()?;
     founding::sites::include_new_sites(&home, &config, &secrets)?;
@@ -190,6 +198,9 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     web::start(&node, &endpoints).await?;
     node.start_checks(crate::doctor::GATEWAY_CHECKS)?;
     fallback::confirm(&home)?;
+    if let Err(error) = tessera_services::internal::note_entries(&home, &config) {
+        tracing::warn!(error = say::whole(&error), "cannot note which site the senders belong to");
+    }
     if let Err(error) = tessera_member::founding::export_certificate(&home, &config) {
         tracing::warn!(error = say::whole(&error), "cannot update settings/console.crt");
     }
@@ -212,6 +223,7 @@ async fn start_work(
     takeover::check_partners(member).await?;
     start_workers(node, stop)?;
     tasks.spawn(takeover::watch(member.clone()));
+    tasks.spawn(tessera_member::internal::recover_only_core(member.clone()));
     member.site.supervisor.spawn("key replacement", member, takeover::replace_keys);
     tokio::select! {
         biased;
@@ -266,9 +278,10 @@ fn start_workers(node: &Arc<Node>, stop: CancellationToken) -> anyhow::Result<()
     supervisor.spawn("copying back", member, tessera_member::images::copy_back);
     supervisor.spawn("missing images", archive, tessera_archive::missing::run);
     supervisor.spawn("repair after a restore", member, tessera_member::repair::after_restore);
+    supervisor.spawn("images of other sources", node, tessera_services::internal::import_leftovers);
     supervisor.spawn("carried objects", member, tessera_member::images::release_carried);
     supervisor.spawn("cold prefetch", archive, tessera_archive::cold::run_prefetches);
-    supervisor.spawn("off-site copy", member, tessera_member::off_site::run);
+    supervisor.spawn("continuous copy", member, tessera_member::off_site::run);
     supervisor.spawn("standby watch", &node.standbys, tessera_member::standby::Watch::run);
     supervisor.spawn("disk use", &node.backup_jobs, tessera_member::backup::jobs::Jobs::run);
     supervisor.spawn("database purge", member, tessera_member::purging::run);

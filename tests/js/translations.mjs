@@ -26,7 +26,7 @@ const SAMPLES = { count: '7', seconds: '7', millis: '7', phrase: 'retry later', 
 const CASES = [
   ['3 objects are quarantined: list, release or discard them with `tessera quarantine`', '有 3 个影像文件被隔离，请到“隔离区”放行或丢弃'],
   ['2 consultations are overdue; see `tessera consult list` or the console', '有 2 例会诊已超时，请查看会诊列表'],
-  ['the off-site copy nas failed: Permission denied (os error 13)', '异地副本 nas：失败：没有权限（系统错误 13）'],
+  ['the continuous copy nas failed: Permission denied (os error 13)', '持续副本 nas：失败：没有权限（系统错误 13）'],
   ["line 4: column name: the cell is empty; write the item's name", '第 4 行：name 列：单元格为空，请填写项目名称'],
   ['PID-7: the birth date was ignored; write it as YYYYMMDD', 'PID-7：已忽略出生日期，格式应为 YYYYMMDD'],
   ['invalid identifier: the check digit is wrong. Export the column as text', '证件号无效：校验位不正确。请将该列按文本导出'],

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::Site;
 pub use crate::features::accounts::confirmation::second_person_of_look;
+pub use crate::features::export_refusals::{ExportRefusals, Refusal};
 pub use crate::features::film::accesses::{AccessLog, LoggedAccess, read_accesses, unconfirmed_hospitals};
 pub use crate::features::leases::{LEASE_MS, Leases, LookKind, Opened, Opening};
 pub use crate::features::orders::authorship::{Answer, Author, Limit, Save};
@@ -25,4 +26,16 @@ pub fn idleness(supervisor: &Supervisor) -> &Idleness {
 
 pub fn leases(site: &Site) -> &Arc<Leases> {
     &site.exchange.inbox.leases
+}
+
+pub fn export_refusals(site: &Site) -> ExportRefusals {
+    ExportRefusals {
+        identities: site.identity.identities.clone(),
+        links: site.identity.links.clone(),
+        persons: site.lookups.persons.clone(),
+        consents: site.consent.records.clone(),
+        catalogue: site.base.catalogue.clone(),
+        ledger: site.base.ledger.clone(),
+        clock: site.base.clock.clone(),
+    }
 }

@@ -30,7 +30,7 @@ pub struct KeySharing {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct KeyHolder {
     pub name: String,
-    /// As the node last reported: a backup or an off-site copy of the past 30 days.
+    /// As the node last reported: a backup or a continuous copy of the past 30 days.
     pub has_backup: bool,
 }
 

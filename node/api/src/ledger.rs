@@ -35,7 +35,7 @@ operations! {
         #[socket("/backup/checkpoints", anonymous)]
         blocking fn write_checkpoints() -> ();
 
-        /// Heal damaged images from a backup or the off-site copies.
+        /// Heal damaged images from a backup or the continuous copies.
         #[socket("/backup/repair", anonymous)]
         blocking fn repair(call: RepairCall) -> RepairDone;
 
@@ -89,7 +89,7 @@ pub struct SurveyAnswers {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct RepairCall {
-    /// A backup directory; otherwise the regular backups and the off-site copies are used.
+    /// A backup directory; otherwise the regular backups and the continuous copies are used.
     pub from: Option<PathBuf>,
     pub passphrase_file: Option<PathBuf>,
     /// Whether to read all local images first.
@@ -98,7 +98,7 @@ pub struct RepairCall {
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct RepairDone {
-    /// How many backup directories and off-site copies could be opened.
+    /// How many backup directories and continuous copies could be opened.
     pub sources: usize,
     pub healed_objects: usize,
     pub healed_packs: usize,

@@ -76,6 +76,7 @@ pub mod referrals;
 pub mod report_data;
 pub mod research;
 pub mod research_texts;
+mod restorable;
 pub mod restrictions;
 pub mod results;
 pub mod retention;

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// One off-site copy.
+/// One continuous copy.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct OffSiteStatus {
     pub name: String,

@@ -48,7 +48,7 @@ pub struct RestrictionStatus {
     pub awaits_ledger: bool,
     /// Journal files that are damaged or another node's.
     pub damaged_files: u64,
-    /// Every restriction is in the ledger, the backup directory or an off-site copy.
+    /// Every restriction is in the ledger, the backup directory or a continuous copy.
     pub has_copy: bool,
     /// The accession numbers, or else UIDs, of the studies whose corrected report must be sent again.
     pub lost_reports: Vec<String>,

@@ -156,6 +156,7 @@ pub struct SettingsChange {
     pub version: String,
     /// A key that names a file takes the file's content. A node's first `backup.to` also sets up a continuous copy in
     /// that directory. The flag `backup.continuous` declines it or adds it later, and `off_site.*` puts it elsewhere.
+    /// `backup.key_file` is the path of a key file to create, as `tessera protect-keys` does.
     pub values: SettingValues,
     /// Keys to remove. `portal` removes that section, and `hl7.sender` or `results` the entry.
     #[serde(default)]

@@ -9,7 +9,7 @@ use crate::operation::operations;
 operations! {
     /// The node's disk and its backups.
     pub trait StorageApi {
-        /// Disk use, backups, off-site copies and damaged studies.
+        /// Disk use, backups, continuous copies and damaged studies.
         #[http(Get "/storage", Administration)]
         blocking fn storage_overview() -> StorageOverview;
 

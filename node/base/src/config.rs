@@ -165,7 +165,7 @@ pub struct Config {
     /// Continuous, encrypted copies of the images and databases in other places. The sections are optional.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub off_site: Vec<OffSiteConfig>,
-    /// Moving old images from this disk to the off-site copies.
+    /// Moving old images from this disk to the continuous copies.
     #[serde(default)]
     pub tiers: TiersConfig,
     /// Folders into which devices without DICOM write pictures, videos and PDF files. The sections are optional.

@@ -4,12 +4,12 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use crate::home::{Home, HomeError, remove_if_there, replace, sync_entry_of};
+use crate::reverted::REJECTED;
 
 /// Exists from a change until the node has started.
 pub const WORKING: &str = "tessera.toml.working";
 /// Why the last change was taken back.
 pub const FAILURE: &str = "tessera.toml.failure";
-const REJECTED: &str = "tessera.toml.rejected";
 
 pub fn install(home: &Home, working: &str, new: &str) -> anyhow::Result<()> {
     let mode = home.config().metadata()?.permissions().mode() & 0o777;
@@ -36,6 +36,8 @@ pub fn revert(home: &Home, cause: &str) -> anyhow::Result<bool> {
     Ok(true)
 }
 
+/// Why the last change was taken back, until somebody has dealt with the rejected text.
 pub fn failure(home: &Home) -> Option<String> {
+    crate::reverted::rejected_configuration(home)?;
     fs::read_to_string(home.root().join(FAILURE)).ok()
 }

@@ -14,7 +14,7 @@
 //! from a backup must not be able to vote or sign again what it had forgotten. When it was put back with the rest, the
 //! node notices and leaves it alone (`member::seat`).
 
-mod key_file;
+pub(crate) mod key_file;
 mod occupancy;
 
 use std::fs;

@@ -17,6 +17,7 @@ pub mod internal;
 pub mod password;
 pub mod ports;
 pub mod restart;
+mod reverted;
 pub mod roles;
 pub mod runtimes;
 pub mod say;

@@ -71,6 +71,15 @@ impl Progress {
         self.asked_at > self.records_at
     }
 
+    pub fn forget_log(&mut self) {
+        self.position = None;
+        self.lineage = None;
+        self.records_ms = 0;
+        self.log_bytes = 0;
+        self.log_failure = None;
+        self.snapshot.clear();
+    }
+
     /// A log restores nothing until its base is complete.
     pub fn has_base(&self) -> bool {
         self.position.is_some_and(|it| Some(it.lineage) == self.lineage)

@@ -10,12 +10,16 @@ pub mod export;
 pub mod founding;
 pub mod images;
 pub mod index_keys;
+#[doc(hidden)]
+pub mod internal;
+mod key_protection;
 mod member;
 pub mod moving;
 pub mod off_site;
 pub mod partner;
 pub mod recovery;
 pub mod repair;
+mod restorable;
 pub mod restoration;
 pub mod restrictions;
 pub mod security_profile;

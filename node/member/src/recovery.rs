@@ -9,6 +9,7 @@
 //! whoever wants to know what went wrong; of those before that the logs go, for they hold what may be erased since.
 
 mod checks;
+pub(crate) mod only_core;
 pub mod rewind;
 pub mod survey;
 
@@ -58,7 +59,21 @@ struct Stopped {
     archive: Arc<dyn Engine>,
 }
 
+/// What a statement is made from, in a stopped node or a running one.
+struct Signer<'n> {
+    home: &'n Home,
+    secrets: &'n Secrets,
+    own: &'n SignedJoin,
+    replica: &'n Replica,
+    archive: &'n dyn Engine,
+}
+
 impl Stopped {
+    fn signer(&self) -> Signer<'_> {
+        let Self { home, secrets, own, replica, archive } = self;
+        Signer { home, secrets, own, replica, archive: &**archive }
+    }
+
     fn open(dir: &Path) -> anyhow::Result<Self> {
         let home = Home::new(dir);
         let secrets = home.load_secrets()?;
@@ -86,7 +101,7 @@ fn names(core: &Core) -> String {
 
 fn statement(options: arguments::RecoveryStatement) -> anyhow::Result<()> {
     let stopped = Stopped::open(&options.dir.dir)?;
-    let signed = write_statement(&stopped, &options, false)?.statement;
+    let signed = write_statement(&stopped.signer(), &options, false)?.statement;
     let (epoch, size) = (signed.ends.0, signed.certified.checkpoint().size.0);
     say!(
         "{}",
@@ -114,11 +129,11 @@ fn statement(options: arguments::RecoveryStatement) -> anyhow::Result<()> {
 }
 
 fn write_statement(
-    stopped: &Stopped,
+    signer: &Signer,
     options: &arguments::RecoveryStatement,
     rewinds: bool,
 ) -> anyhow::Result<SignedStatement> {
-    let Stopped { home, secrets, own, replica, archive } = stopped;
+    let &Signer { home, secrets, own, replica, archive } = signer;
     let (node, federation) = (own.node_id(), replica.federation());
     let certified = replica
         .certificate()
@@ -132,7 +147,7 @@ fn write_statement(
     let vault = Vault::new(&secrets.site, federation, tessera_base::rng());
     let mut unknown = Vec::new();
     for (epoch, directory) in [(ends, &of_ended), (present, &of_present)] {
-        let Some(why) = forgotten(&**archive, &vault, epoch, directory)? else { continue };
+        let Some(why) = forgotten(archive, &vault, epoch, directory)? else { continue };
         ensure!(
             options.restored,
             message!(
@@ -165,7 +180,7 @@ fn write_statement(
     // Nothing more is signed in this epoch before anybody hears that nothing is.
     replace(&path, &ended.to_bytes(), 0o600)?;
     for (epoch, directory) in unknown {
-        admit_to_recovery(&**archive, &vault, epoch, directory)?;
+        admit_to_recovery(archive, &vault, epoch, directory)?;
     }
     // The operator has declared that the old machine never runs again.
     if options.restored && claim::is_pending(home) {

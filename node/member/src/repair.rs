@@ -15,6 +15,7 @@ use crate::backup::packs::spans;
 use crate::backup::repository::{Passphrase, Repository, unless_damaged};
 use crate::backup::schedule;
 use crate::backup::snapshot::{ChunkId, File};
+use crate::images::leftovers;
 use crate::member::Member;
 use crate::off_site;
 
@@ -25,19 +26,26 @@ const SNAPSHOTS_MAX: usize = 64;
 const SEARCH_POLL: Duration = Duration::from_millis(500);
 const RETRY_PAUSE: Duration = Duration::from_secs(3600);
 
-/// Takes the images that a restore lacks from the other copies and the backups. Ends once all of them have answered.
+/// Takes the images that a restore lacks, or found damaged, from the other copies and the backups. Ends once all of them have answered.
 pub async fn after_restore(member: Arc<Member>) -> anyhow::Result<()> {
     while member.archive.missing_images().is_searching {
         tokio::time::sleep(SEARCH_POLL).await;
     }
-    while member.archive.pixels().has_lacking() {
+    let flawed = leftovers::flawed(&member.home);
+    for &pack in &flawed {
+        let pixels = member.archive.pixels().clone();
+        if let Err(error) = tokio::task::spawn_blocking(move || pixels.verify_pack(pack)).await? {
+            tracing::warn!(%error, pack, "failed to verify a restored pack");
+        }
+    }
+    while member.archive.pixels().has_lacking() || !flawed.is_empty() {
         let (member, call) = (member.clone(), RepairCall { from: None, passphrase_file: None, check_all: false });
         let done = tokio::task::spawn_blocking(move || repair(&member, &call, 1)).await?;
         let Some(error) = done.map_or_else(|it| Some(say::whole(&it)), |mut it| it.failures.pop()) else { break };
         tracing::warn!(error, "failed to look for missing images in a copy or backup; will retry");
         tokio::time::sleep(RETRY_PAUSE).await;
     }
-    Ok(())
+    leftovers::forget_flawed(&member.home)
 }
 
 /// Blocks.
@@ -95,7 +103,7 @@ fn sources(member: &Arc<Member>, call: &RepairCall) -> Vec<anyhow::Result<Reposi
     }
     let regular = configured.map(|it| it.to.clone()).or(schedule::state(&member.home).directory);
     let copies = member.config.off_site.iter();
-    let copies = copies.map(|it| off_site::open(member, it).with_context(|| format!("off-site copy {}", it.name)));
+    let copies = copies.map(|it| off_site::open(member, it).with_context(|| format!("continuous copy {}", it.name)));
     regular.as_deref().map(open).into_iter().chain(copies).collect()
 }
 

@@ -221,7 +221,7 @@ impl Evictor {
                 return Ok(None);
             }
             let file = self.repositories.with(name, |it| it.newest_pack(pack));
-            let file = file.with_context(|| format!("cannot read the off-site copy {name}"))?;
+            let file = file.with_context(|| format!("cannot read the continuous copy {name}"))?;
             Ok(file.filter(is_current).map(|file| (name.clone(), file)))
         };
         configs.into_iter().map(find).collect()
@@ -243,7 +243,7 @@ impl Evictor {
         let distinct = copies.iter().map(|copy| &copy.chunks).collect::<BTreeSet<_>>().len();
         ensure!(distinct >= self.member.config.tiers.copies_min(), "two [[off_site]] sections name the same place");
         let _pin = Pin::wait(&directory)?;
-        ensure!(self.shipped(pack, usage.bytes)? == Some(shipped), "an off-site copy changed while it was read back");
+        ensure!(self.shipped(pack, usage.bytes)? == Some(shipped), "a continuous copy changed while it was read back");
         match pixels.evict(&Stub { pack, bytes: usage.bytes, locator: RemoteCopy::locator(&copies) }) {
             Err(StoreError::PackInUse { .. }) => return Ok(false),
             evicted => evicted?,
@@ -259,12 +259,12 @@ impl Evictor {
             let mut expected = vec![0; chunk.bytes as usize];
             local.read_exact(&mut expected)?;
             let read = unless_damaged(self.repositories.read_chunk(name, chunk.id, chunk.bytes));
-            if read.with_context(|| format!("cannot read the off-site copy {name}"))? != Some(expected) {
+            if read.with_context(|| format!("cannot read the continuous copy {name}"))? != Some(expected) {
                 off_site::resend(&self.member.home, name, pack, chunk);
                 is_intact = false;
             }
         }
-        ensure!(is_intact, "it is damaged in the off-site copy {name}, and is being sent again");
+        ensure!(is_intact, "it is damaged in the continuous copy {name}, and is being sent again");
         Ok(RemoteCopy { name: name.to_owned(), chunks: file.chunks.iter().map(|it| (it.id, it.bytes)).collect() })
     }
 }

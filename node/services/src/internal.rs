@@ -4,6 +4,8 @@ use tessera_api::checks::CheckResult;
 use tessera_base::home::Home;
 
 use crate::checks::{Report, machine};
+pub use crate::node::standby::import_leftovers;
+pub use crate::setup::first_site::{keep_entries_with_their_site, note_entries};
 pub use crate::setup::privacy::switch_on_strict_privacy;
 
 /// Checks that the system clock is not behind the node's last write.

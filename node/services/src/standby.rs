@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::Context;
 use tessera_base::config::Config;
 use tessera_base::config::address::overlap;
-use tessera_base::home::{Home, KeyFile, replace};
+use tessera_base::home::{Home, replace};
 use tessera_base::{say, trust};
 use tessera_consensus::UnixMillis;
 use tessera_member::off_site::sheet::Location;
@@ -103,7 +103,7 @@ pub fn configuration(home: &Home) -> anyhow::Result<(Config, String)> {
     })
 }
 
-/// Writes this machine's configuration, and protects the keys. It can be repeated.
+/// Writes this machine's configuration. It can be repeated.
 pub fn localise(home: &Home) -> anyhow::Result<()> {
     let (settings, (config, text)) = (Folder::of(home).settings()?, configuration(home)?);
     let copy = config.off_site.iter().find(|it| it.name == settings.sheet.name);
@@ -114,9 +114,6 @@ pub fn localise(home: &Home) -> anyhow::Result<()> {
         replace(&home.root().join(SECRET_FILE), bucket.secret_key.as_bytes(), 0o600)?;
     }
     replace(&home.config(), text.as_bytes(), 0o600)?;
-    if let Some(path) = &settings.key_file {
-        home.change_key_file(home.load_secrets()?, Some(KeyFile::read_or_create(path)?))?;
-    }
     if settings.is_relocated { Ok(()) } else { settings.sheet.record_printed(home) }
 }
 
@@ -135,9 +132,7 @@ fn files_in(key: &str, part: &serde_json::Value) -> Vec<(String, String)> {
 }
 
 fn missing_files(config: &Config, home: &Home) -> Vec<Finding> {
-    let mut files = files_in("", &serde_json::to_value(config).unwrap_or_default());
-    let key_file = Folder::of(home).settings().ok().and_then(|it| it.key_file);
-    files.extend(key_file.map(|it| ("--key-file".to_owned(), it.display().to_string())));
+    let files = files_in("", &serde_json::to_value(config).unwrap_or_default());
     let missing = files.into_iter().filter_map(|(key, path)| {
         let error = fs::File::open(home.root().join(&path)).err()?;
         let says = message!("the standby cannot read {path}, which {key} names ({error})");

@@ -25,7 +25,7 @@ pub struct Backup {
     /// Afterwards, delete all but this many backups [default: backup.keep for the configured directory, otherwise all]
     #[arg(long, value_name = "COUNT")]
     pub keep: Option<NonZeroUsize>,
-    /// Write to the configured directory although its earlier backups are gone, as on a new disk
+    /// On a new disk: write although the earlier backups are gone, and start a continuous copy there again
     #[arg(long)]
     pub start_again: bool,
     /// Print JSON instead of text
@@ -35,6 +35,7 @@ pub struct Backup {
 
 #[derive(Args)]
 #[command(after_help = "\
+    It looks for the node's other backups and copies, and takes the newest records and the restrictions of all.\n\
     --list, --verify and --drill do not touch --dir or any node. Repeat an interrupted restore to continue it.\n\n\
     Examples:\n  \
     tessera restore --from /mnt/backup/tessera --drill\n  \
@@ -43,7 +44,7 @@ pub struct Backup {
 pub struct Restore {
     #[command(flatten)]
     pub dir: Dir,
-    /// Directory written by `tessera backup`; with --sheet, the directory that the off-site copy is in now
+    /// Directory written by `tessera backup`; with --sheet, where the continuous copy or the backups are now
     #[arg(long, value_name = "DIR", required_unless_present = "sheet")]
     pub from: Option<PathBuf>,
     #[command(flatten)]
@@ -75,7 +76,7 @@ pub struct Restore {
     /// List every snapshot of a continuous copy [default: the newest ten, and the last of each hour]
     #[arg(long, requires = "list")]
     pub all: bool,
-    /// Use only this backup or copy, even if one of the node's continuous copies is newer
+    /// Take the records from this backup or copy, even if another source of the node is newer
     #[arg(long)]
     pub only: bool,
     /// Copy all images before returning [default for a backup, and for a copy that has moved]
@@ -87,6 +88,9 @@ pub struct Restore {
     /// Do not replace the node's signing keys after a restore from a continuous copy
     #[arg(long)]
     pub keep_keys: bool,
+    /// Go on although the old server seems to run
+    #[arg(long)]
+    pub force: bool,
 }
 
 #[derive(Args)]

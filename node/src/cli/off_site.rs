@@ -49,6 +49,9 @@ pub struct BackupSetup {
     /// Directory for the continuous copy [default: `continuous` in the backups' directory]
     #[arg(long, value_name = "DIR")]
     pub copy: Option<PathBuf>,
+    /// Encrypt the node's keys with this file outside its directory, from the next start on; it is created if missing
+    #[arg(long, value_name = "FILE")]
+    pub key_file: Option<PathBuf>,
     /// Set up only the daily backups
     #[arg(long, conflicts_with = "copy", requires = "backups")]
     pub no_copy: bool,
@@ -65,8 +68,8 @@ pub struct NamedCopy {
 
 #[derive(Args)]
 pub struct FromSheet {
-    /// Use an off-site copy: a text file with the code of its recovery sheet
-    #[arg(long, value_name = "FILE", conflicts_with = "passphrase_file")]
+    /// Text file with the code of a continuous copy's recovery sheet
+    #[arg(long, value_name = "FILE")]
     pub sheet: Option<PathBuf>,
     /// PEM file with the authority that issued the S3 store's certificate [default: the system's]
     #[arg(long, value_name = "FILE", requires = "sheet")]

@@ -9,7 +9,7 @@ use super::Dir;
 
 #[derive(Subcommand)]
 pub enum Partner {
-    /// Let another node store its encrypted off-site copy here, or change its quota
+    /// Let another node store its encrypted continuous copy here, or change its quota
     #[command(after_help = "Example:\n  tessera partner grant county-b --gigabytes 20000 --directory /mnt/partners")]
     Grant {
         #[command(flatten)]

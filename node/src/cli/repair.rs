@@ -14,7 +14,7 @@ use super::Dir;
 pub struct Repair {
     #[command(flatten)]
     pub dir: Dir,
-    /// Directory written by `tessera backup` [default: the regular backups, then each off-site copy]
+    /// Directory written by `tessera backup` [default: the regular backups, then each continuous copy]
     #[arg(long, value_name = "DIR")]
     pub from: Option<PathBuf>,
     /// File with the passphrase of an encrypted backup [default: backup.passphrase_file in the configuration]

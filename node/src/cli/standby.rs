@@ -17,7 +17,7 @@ pub enum Standby {
     Promote {
         #[command(flatten)]
         dir: Dir,
-        /// Go on although the primary seems to run, or a check of this machine fails
+        /// Go on although the primary seems to run, a check of this machine fails, or newer backups are locked
         #[arg(long)]
         force: bool,
     },
@@ -69,7 +69,7 @@ pub struct NewStandby {
     /// File with another S3 secret key than the sheet's
     #[arg(long, value_name = "FILE")]
     pub secret_key_file: Option<PathBuf>,
-    /// Protect the keys with this file from the promotion on; it is created if it is missing
+    /// Protect the keys with this file; it is created if it is missing [default: the path of the primary's]
     #[arg(long, value_name = "FILE")]
     pub key_file: Option<PathBuf>,
 }

@@ -68,6 +68,10 @@ fn back_up(options: &cli::Backup) -> anyhow::Result<()> {
     let outcome = create::run(&home, &config, &secrets.site, &target, running, &progress());
     schedule::record(&home, &config, &target.directory, began_ms, &outcome);
     let created = outcome?;
+    let restarted = match options.start_again {
+        true => tessera_member::internal::start_copies_again(&home, &config, &target.directory)?,
+        false => Vec::new(),
+    };
     let problems = Message::join(created.problems.iter().map(|it| crate::locale::term(it)), "; ");
     let verdict = match created.problems.is_empty() {
         true => Ok(()),
@@ -83,9 +87,12 @@ fn back_up(options: &cli::Backup) -> anyhow::Result<()> {
     let Created { name, files, bytes, written_bytes, pruned, encrypted, prune_failure, evicted_bytes, .. } = created;
     let (bytes, written) = (Size(bytes), Size(written_bytes));
     tell!("Backup {name} in {}: {files} files, {bytes}, of which {written} are new.", target.directory.display());
+    for name in restarted {
+        tell!("The continuous copy {name} was on the same disk. The node starts it again.");
+    }
     prune_failure.iter().for_each(|why| say::error(why));
     if evicted_bytes > 0 {
-        tell!("It does not contain {} of evicted images, which are in the off-site copies.", Size(evicted_bytes));
+        tell!("It does not contain {} of evicted images, which are in the continuous copies.", Size(evicted_bytes));
     }
     if pruned > 0 {
         tell!("Deleted {pruned} older backups.");

@@ -26,7 +26,7 @@ pub async fn run(command: Compression) -> anyhow::Result<()> {
     summary(&status).iter().chain(&status.obstacle).for_each(|line| tell!("{}", line));
     if status.existing_bytes > 0 && status.mode != CompressionTime::Off {
         tell!(
-            "Backups and off-site copies receive the compressed images once more, and hold both forms until their \
+            "Backups and continuous copies receive the compressed images once more, and hold both forms until their \
              older snapshots expire. Earlier releases cannot read compressed images."
         );
     }

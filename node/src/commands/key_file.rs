@@ -1,12 +1,10 @@
 //! `tessera protect-keys`: keeps the key to a node's data outside its directory.
 
-use std::path::Path;
-
-use anyhow::{Context, ensure};
-use tessera_base::home::{Home, KeyFile};
+use anyhow::ensure;
+use tessera_base::home::Home;
 use tessera_base::say::tell;
-use tessera_member::backup::source::{lock_stopped, resolve};
-use tessera_site::message;
+use tessera_member::backup::source::lock_stopped;
+use tessera_member::internal::{open_key_file, request_key_file};
 
 use crate::cli;
 
@@ -17,8 +15,9 @@ pub fn run(options: &cli::ProtectKeys) -> anyhow::Result<()> {
     home.check_in_service()?;
     let _stopped = lock_stopped(&home)?;
     ensure!(home.next_secrets()?.is_none(), "a key rotation is in progress: start the node and let it finish first");
-    let key_file = options.key_file.as_deref().map(|path| open(&home, path)).transpose()?;
+    let key_file = options.key_file.as_deref().map(|path| open_key_file(&home, path)).transpose()?;
     home.change_key_file(secrets, key_file.clone())?;
+    request_key_file(&home, key_file.as_ref())?;
     let Some(key_file) = key_file else {
         tell!("The node's keys are in secrets.json again. Keep the key file for as long as you keep older backups.");
         return Ok(());
@@ -26,17 +25,4 @@ pub fn run(options: &cli::ProtectKeys) -> anyhow::Result<()> {
     tell!("The node's keys are now encrypted with {}.", key_file.path().display());
     tell!("Backups do not contain that file. Keep a copy in a safe place: without it, nothing can be restored.");
     Ok(())
-}
-
-pub(super) fn open(home: &Home, path: &Path) -> anyhow::Result<KeyFile> {
-    let path = std::path::absolute(path)?;
-    ensure!(path.to_str().is_some(), "the path of the key file must be valid UTF-8");
-    ensure!(
-        !resolve(&path)?.starts_with(resolve(home.root())?),
-        message!(
-            "{} is inside the node's directory, where it would protect nothing: choose another disk or directory",
-            path.display()
-        )
-    );
-    KeyFile::read_or_create(&path).context("cannot use the key file")
 }

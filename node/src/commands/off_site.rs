@@ -29,7 +29,7 @@ pub async fn run(command: OffSite) -> anyhow::Result<()> {
                 return super::json(&copies);
             }
             if copies.is_empty() {
-                tell!("There is no off-site copy. Add an [[off_site]] section to the configuration.");
+                tell!("There is no continuous copy. Add an [[off_site]] section to the configuration.");
             }
             copies.iter().for_each(show);
         }
@@ -71,14 +71,17 @@ fn show(copy: &OffSiteStatus) {
     tell!("  complete   {}, {}", time(copy.copied_at), Size(copy.stored_bytes));
     tell!("  read back  {}, {} damaged chunks remain", time(copy.checked_at), copy.damaged_chunks);
     copy.preserved.iter().for_each(|snapshot| tell!("  preserved  {snapshot}"));
-    copy.failure.iter().for_each(|why| tell!("  failed     {why}"));
+    copy.failure.iter().for_each(|why| tell!("  failed     {}", Message::from_stored(why)));
 }
 
 fn choose(copy: &NamedCopy) -> anyhow::Result<(Home, Config, OffSiteConfig)> {
     let home = Home::new(&copy.dir.dir);
     let config = Config::read(&home.config())?;
     home.check_owner()?;
-    ensure!(!config.off_site.is_empty(), "there is no off-site copy: add an [[off_site]] section to the configuration");
+    ensure!(
+        !config.off_site.is_empty(),
+        "there is no continuous copy: add an [[off_site]] section to the configuration"
+    );
     let mut named = config.off_site.iter().filter(|it| copy.name.as_ref().is_none_or(|name| *name == it.name));
     let (Some(chosen), None) = (named.next().cloned(), named.next()) else {
         let names: Vec<&str> = config.off_site.iter().map(|it| it.name.as_str()).collect();

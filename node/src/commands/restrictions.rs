@@ -14,6 +14,7 @@ use crate::cli::{Dir, Listing, Restrictions};
 use crate::locale::{localised, localised_error};
 
 pub async fn run(command: Restrictions) -> anyhow::Result<()> {
+    let confirms = matches!(command, Restrictions::Confirm { .. });
     let (listing, request) = match command {
         Restrictions::Status(listing) => (listing, api::restriction_status()),
         Restrictions::PrepareLeaving(dir) => return prepare_leaving(&dir).await.map_err(localised_error),
@@ -45,6 +46,11 @@ pub async fn run(command: Restrictions) -> anyhow::Result<()> {
     };
     match call(&listing.dir, request).await? {
         status if listing.json => json(&status)?,
+        status if confirms && !status.awaits_ledger && status.restored_at.is_some() => {
+            tell!("Confirmed. Sharing and registration have resumed.");
+            print_losses(&status);
+            tell!("Nothing waits for a confirmation.");
+        }
         status => print(&status),
     }
     Ok(())
@@ -73,6 +79,22 @@ async fn carried(listing: Listing, accept: Option<String>) -> anyhow::Result<()>
     Ok(())
 }
 
+fn print_losses(status: &RestrictionStatus) {
+    for study in &status.lost_reports {
+        tell!("The corrected report of {study} is lost, and the earlier one is withheld.");
+        tell!("Have its signer correct it again in the case. If it came from the RIS, have the RIS send it again.");
+    }
+    for referral in &status.lost_referrals {
+        tell!("A referral is lost: {referral}. Have its doctor send it again, unless that is done.");
+    }
+    for case in &status.lost_disputes {
+        tell!(
+            "The dispute in case {case} is lost. Its legal hold is in force, and covers all of the patient's studies."
+        );
+        tell!("Have a clinician record it again. If the case is lost too, request and report it again first.");
+    }
+}
+
 fn print(status: &RestrictionStatus) {
     if let Some(at) = status.restored_at.as_deref().map(beijing_text) {
         tell!("Restored or rebuilt at {at}. Journal entries replayed: {}.", status.replayed);
@@ -96,27 +118,15 @@ fn print(status: &RestrictionStatus) {
     if !status.has_copy {
         tell!("Some restrictions have no copy in the ledger, a backup directory or off site.");
     }
-    for study in &status.lost_reports {
-        tell!("The corrected report of {study} is lost, and the earlier one is withheld.");
-        tell!("Have its signer correct it again in the case. If it came from the RIS, have the RIS send it again.");
-    }
-    for referral in &status.lost_referrals {
-        tell!("A referral is lost: {referral}. Have its doctor send it again, unless that is done.");
-    }
-    for case in &status.lost_disputes {
-        tell!(
-            "The dispute in case {case} is lost. Its legal hold is in force, and covers all of the patient's studies."
-        );
-        tell!("Have a clinician record it again. If the case is lost too, request and report it again first.");
-    }
+    print_losses(status);
     if status.awaits_confirmation && status.tail.as_ref().is_some_and(|it| it.is_short) {
         tell!("If anybody used the old server after its records end, repeat the restrictions that they made.");
         tell!("Disclosures, films and registration wait for `tessera restrictions confirm`.");
     } else if status.awaits_confirmation {
-        tell!(
-            "Restrictions made after {} may be missing.",
-            beijing_text(status.known_until.as_deref().unwrap_or("the backup"))
-        );
+        // The restored records include the restrictions of their time.
+        let complete_until = status.tail.as_ref().and_then(|tail| tail.complete_until.as_deref());
+        let known_until = status.known_until.as_deref().max(complete_until);
+        tell!("Restrictions made after {} may be missing.", beijing_text(known_until.unwrap_or("the backup")));
         tell!("Repeat them, or read them from the old directory with `tessera restrictions import`.");
         tell!("Disclosures, films and registration wait for `tessera restrictions confirm`.");
         tell!("The encounters that the HIS opened are closed. Doctors can open them again.");

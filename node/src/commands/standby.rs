@@ -10,6 +10,7 @@ use tessera_base::home::Home;
 use tessera_base::internal::spawn_blocking;
 use tessera_base::say::{say, tell};
 use tessera_base::time::beijing_text;
+use tessera_member::internal::{open_key_file, survey_for_promotion};
 use tessera_member::off_site::sheet::Location;
 use tessera_member::standby::{Folder, Settings, drill, promotion};
 use tessera_services::standby;
@@ -74,7 +75,7 @@ fn init(options: NewStandby) -> anyhow::Result<()> {
         settings.sheet.location = Location::Directory(absolute(directory)?);
     }
     (settings.is_relocated, settings.ca_file) = (is_relocated, ca_file.map(absolute).transpose()?);
-    let key_file = key_file.map(|it| super::key_file::open(&Home::new(&dir.dir), &it)).transpose()?;
+    let key_file = key_file.map(|it| open_key_file(&Home::new(&dir.dir), &it)).transpose()?;
     settings.key_file = key_file.map(|it| it.path().to_owned());
     folder.init(&settings)?;
     tell!("This machine is the standby {}. Delete the sheet's file, and start or restart the service.", settings.name);
@@ -156,11 +157,23 @@ async fn drill_all(dir: &Dir) -> anyhow::Result<Vec<(String, StandbyDrill)>> {
 
 /// Blocks.
 fn check_promotable(home: &Home, is_forced: bool) -> anyhow::Result<()> {
-    let has_databases = own_status(&Folder::of(home))?.records_until.is_some();
-    ensure!(has_databases, "the standby cannot be promoted until it has downloaded the databases");
-    standby::configuration(home)?;
-    if !is_forced && let Some(sign) = promotion::sign_of_life(home) {
+    let held_until = own_status(&Folder::of(home))?.records_until;
+    let held_until = held_until.context("the standby cannot be promoted until it has downloaded the databases")?;
+    let (config, _) = standby::configuration(home)?;
+    let (survey, sign) = std::thread::scope(|scope| {
+        let looking = (!is_forced).then(|| scope.spawn(|| promotion::sign_of_life(home)));
+        (survey_for_promotion(home, &config), looking.and_then(|thread| thread.join().ok().flatten()))
+    });
+    if let Some(sign) = sign {
         bail!(message!("the primary is still running ({sign}): switch it off first, or add --force"));
+    }
+    let survey = survey?;
+    tell!("Found:");
+    print(&message!("this standby: up to {}", beijing_text(&held_until)));
+    survey.reaches().iter().for_each(print);
+    if let Some(loss) = survey.loss_without_passphrase(&held_until).filter(|_| !is_forced) {
+        survey.failures().iter().for_each(print);
+        bail!(message!("{loss}: put their passphrase file in place, or give those records up with --force"));
     }
     let findings = standby::start_findings(home, GATEWAY_CHECKS);
     findings.iter().for_each(|it| print(&it.text()));
@@ -191,7 +204,6 @@ async fn promote(dir: &Dir, is_forced: bool) -> anyhow::Result<()> {
     folder.outcome().into_iter().flatten().flatten().for_each(|it| print(&it));
     served?;
     tell!("This machine now serves as the node. What is left to do:");
-    print(&message!("keep the old machine off the network"));
     print(&message!(
         "give this machine the old one's IP address, or enter the new address in every device, the PACS and the HIS"
     ));

@@ -87,7 +87,11 @@ pub async fn run(options: cli::Status) -> anyhow::Result<()> {
         );
         queue.coded_last_error.iter().for_each(|error| row("last error", error));
     }
-    status.off_site.iter().for_each(|it| row("off-site", off_site::summary(it)));
+    // A node of an earlier release does not know this call.
+    if let Ok(restorable) = within(ANSWER_TIMEOUT, call(&options.dir, tessera_api::internal::restorable())).await {
+        row("restorable", restorable.summary);
+    }
+    status.off_site.iter().for_each(|it| row("copy", off_site::summary(it)));
     status.standbys.iter().for_each(|it| row("standby", super::standby::summary(it)));
     status.harvests.iter().for_each(|it| row("harvest", harvest::summary(it)));
     status.backlog.iter().flat_map(|it| &it.lines).for_each(|line| row("backlog", line.clone()));

@@ -9,8 +9,6 @@ use super::truth::Truth;
 use super::{Attempt, calendar, list, lock, text};
 use crate::Node;
 
-const UNCOPIED: &str = "records.uncopied";
-
 /// What the driver has seen of the old server's end.
 struct LastWork {
     revoked_token: String,
@@ -60,7 +58,7 @@ fn work_to_the_end(driver: &Driver, alliance: &mut Alliance, truth: &mut Truth, 
     let began = calendar::utc_now();
     perform(driver, truth, &death.acknowledged)?;
     // On a busy machine the copy may take too long. The node then warns, and promises nothing.
-    alliance.await_finding(driver, UNCOPIED, false)?;
+    alliance.await_uncopied(driver, false)?;
     death.acknowledged.iter().for_each(|event| event.record(truth));
     let copy_lost = match death.successor {
         Successor::Standby => {
@@ -75,7 +73,7 @@ fn work_to_the_end(driver: &Driver, alliance: &mut Alliance, truth: &mut Truth, 
             alliance.isolate_county(driver)?;
             let isolated = calendar::utc_now();
             perform(driver, truth, &death.tail)?;
-            alliance.await_finding(driver, UNCOPIED, true)?;
+            alliance.await_uncopied(driver, true)?;
             alliance.stop(driver, Host::County);
             isolated
         }

@@ -220,7 +220,7 @@ fn a_single_hospital_is_restored_from_scheduled_encrypted_backups_with_its_key_f
     node.run(&["backup"]).success();
     assert!(!warns(&node.status().expect("running"), "the last backup failed"));
     // The folder is checked periodically, so a check may have seen the empty mount point.
-    node.await_status("the folder's next check", |status| !warns(status, "backup"));
+    node.await_status("the folder's next check", |status| !status["findings"].to_string().contains("folder."));
 
     node.process().signal("STOP");
     fs::rename(&node.directory, beside(&node, "moved")).expect("renamed");

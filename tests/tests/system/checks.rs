@@ -74,8 +74,21 @@ fn all_five_outputs_agree_while_faults_come_and_go() {
     fs::write(&file, &config).expect("written");
     node.run(&["user", "add", "successor", "--role", "privacy-officer"]).success();
     node.run(&["backup", "--to", scratch.path().join("backups").to_str().expect("a path")]).success();
+    all_report(&["backup.same_disk warning"]);
+    fs::remove_file(node.directory.join("backup.json")).expect("removed");
     all_report(&[]);
     node.run(&["doctor", "--strict"]).success();
+}
+
+#[test]
+fn a_legal_name_that_was_edited_in_the_file_points_to_the_directory() {
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.start();
+    node.kill();
+    node.configure(&[("legal_name", "'新名称'")]);
+    node.start();
+    node.await_status("the pointer", |status| warns(status, "now says 新名称: rename it in the console's directory"));
 }
 
 /// Unlike a copy, a machine's snapshot keeps the inode of the watermark, whose path this returns.

@@ -227,7 +227,7 @@ fn an_existing_archive_uploads_no_more_to_a_bucket_than_the_operator_allows() {
     append_config(&node, &s3.section("cloud"));
     node.start();
     node.run(&["compression", "start"]).success();
-    let status = node.await_status("the finding", |it| warns(it, "the off-site copy cloud needs about"));
+    let status = node.await_status("the finding", |it| warns(it, "the continuous copy cloud needs about"));
     assert_eq!(bytes(&status, "converted"), 0);
     node.kill();
     node.configure(&[("upload_bytes_max", "10000000")]);

@@ -29,6 +29,7 @@ mod crosswalk_files;
 mod crosswalk_upload;
 mod crowds;
 mod damage;
+mod dead_server;
 mod devices;
 mod dicom_input;
 mod dicomweb;

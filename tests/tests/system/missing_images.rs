@@ -90,7 +90,7 @@ fn studies_that_the_copy_lacks_are_listed_until_they_are_sent_again_or_written_o
     node.run(&["missing-images"]).success().says("lacks 1 of 2 objects").says(&images[4].study);
     node.run(&["backup", "--to", &backup]).exits_with(1).says("incomplete").says("tessera missing-images");
     let trial = scratch.path().join("trial").display().to_string();
-    let restored = tessera_tests::tessera(&["restore", "--dir", &trial, "--from", &backup, "--only"]);
+    let restored = tessera_tests::tessera(&["restore", "--dir", &trial, "--from", &backup, "--only", "--force"]);
     assert!(!restored.success().says("still missing after an earlier restore").stderr.contains("damaged"));
     node.run(&["restore", "--from", &backup, "--drill"]).exits_with(1).says("still missing after an earlier restore");
     node.send(&images[2..4]);

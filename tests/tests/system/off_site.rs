@@ -51,7 +51,7 @@ fn a_copy_in_a_directory_outlasts_an_outage_damage_and_the_restore_of_an_older_b
     restore(&node, &["--from", &away, "--drill"]).success().says("6 objects");
     fs::rename(&away, &nas).expect("mounted");
     await_copy(&node);
-    node.await_status("the warnings end", |status| !warns(status, "off-site copy"));
+    node.await_status("the warnings end", |status| !warns(status, "continuous copy nas failed"));
     assert!(Client::anonymous(&node).get("/metrics").text.contains("off_site_unprotected_seconds{copy=\"nas\"} 0\n"));
 
     node.kill();
@@ -83,5 +83,6 @@ fn a_copy_in_a_directory_outlasts_an_outage_damage_and_the_restore_of_an_older_b
     for snapshot in await_copy(&node)["off_site"][0]["preserved"].as_array().expect("snapshots") {
         node.run(&["off-site", "release", snapshot.as_str().expect("a name")]).success();
     }
-    assert!(!warns(&await_copy(&node), "off-site copy"));
+    let status = await_copy(&node);
+    assert!(status["findings"].as_array().expect("findings").iter().all(|finding| finding["code"] != "off_site"));
 }

@@ -99,7 +99,7 @@ const API: &[(&str, &str)] = &[
          GET /harvests, POST /harvests, POST /harvests/changes, GET /storage, POST /storage/jobs, \
          GET /clouds, POST /clouds/{cloud}/preview, PUT /clouds/{cloud}/table, GET /clouds/{cloud}/waiting, \
          POST /clouds/{cloud}/assignments, \
-         GET /storage/compression, PUT /storage/compression, \
+         GET /storage/compression, PUT /storage/compression, GET /restorable, POST /setup/failure/dismissal, \
          GET /setup, POST /setup/settings, POST /setup/https, POST /setup/checks, POST /setup/ticket, GET /setup/ticket, \
          GET /standbys, POST /standbys/{name}/drill, DELETE /standbys/{name}, \
          POST /setup/sms, POST /setup/sms-trials, \

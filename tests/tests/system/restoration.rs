@@ -125,7 +125,8 @@ fn the_newest_reachable_state_is_restored_and_a_gap_is_filled_or_reported() {
         node.run(&[&["restore"], options].concat())
     };
     restore(&["--from", &backup]).success().says("is newer, and is restored instead");
-    assert!(!restore(&["--from", &backup, "--only"]).success().stdout.contains("continuous copy"));
+    let older = restore(&["--from", &backup, "--only"]).success().says("This gives up the records from");
+    assert!(!older.stdout.contains("restored instead"), "{}", older.stdout);
 
     fs::remove_file(segment).expect("lost");
     for check in ["--verify", "--drill"] {

@@ -51,7 +51,7 @@ fn use_own_ports(standby: &Node) {
 }
 
 /// Waits until the standby has the records and images from before the call.
-fn await_standby(primary: &Node, standby: &Node) {
+pub fn await_standby(primary: &Node, standby: &Node) {
     let copy = await_copy(primary)["off_site"][0].clone();
     let packs = |node: &Node| -> u64 {
         let files = fs::read_dir(node.directory.join("archive/pixels/packs")).into_iter().flatten().flatten();
@@ -112,7 +112,7 @@ fn a_standby_takes_over_without_the_copy_and_imports_what_only_the_old_machine_r
     standby.run(&["standby", "promote"]).exits_with(1).says("accepts connections");
     primary.kill();
     use_own_ports(&standby);
-    standby.run(&["standby", "promote"]).success().says("every record from before").says("could not be read");
+    standby.run(&["standby", "promote"]).success().says("every record from before").says("cannot be used");
 
     standby.run(&["standby", "import", "--from", text(&standby.directory)]).exits_with(1).says("not an old directory");
     for wrong in [scratch.folder("empty"), scratch.path().join("burnt")] {

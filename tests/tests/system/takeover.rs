@@ -143,18 +143,15 @@ fn an_only_core_node_is_recovered_and_a_member_stops_its_old_machine() {
     let nas = add_copy(&nodes[A], &scratch);
     let mut federation = Federation::of(scratch, nodes.into(), &[]);
     let Federation { nodes, scratch } = &mut federation;
-    let [statement, decision] = ["statement", "decision"].map(|it| scratch.path().join(it).display().to_string());
-    let core = &mut nodes[A];
-    let old = restore_as(core, "new", "tessera recovery survey");
-    core.start();
-    core.await_status("its remedy", |it| warns(it, "waiting will not help") && !warns(it, "tessera promote"));
-    core.run(&["promote", ALLIANCE[A].name]).exits_with(1).says("tessera recovery survey");
-    core.run(&["recovery", "survey"]).success();
-    core.kill();
-    core.run(&["recovery", "statement", "--restored", "--reason", "takeover", "--out", &statement]).success();
-    core.run(&["recovery", "decide", "--out", &decision, &statement]).success();
-    core.run(&["recovery", "begin", &decision]).success();
-    start_restored(core);
+    nodes[1].kill();
+    let old = restore_as(&mut nodes[A], "new", "recovers the core by itself");
+    nodes[A].start();
+    let awaited = format!("recovery survey --ignore {}", ALLIANCE[D].name);
+    nodes[A].await_status("the awaited member", |it| warns(it, &awaited) && !warns(it, "tessera promote"));
+    nodes[A].run(&["promote", ALLIANCE[A].name]).exits_with(1).says(&awaited);
+    nodes[1].start();
+    nodes[A].await_status("its seat", |it| !warns(it, "no longer a voter") && !warns(it, "not caught up"));
+    nodes[A].run(&["restrictions", "confirm", "--reason", "checked"]).success().says("Confirmed");
     register(&nodes[1], scratch, 1);
     fs::rename(&nas, scratch.path().join("away")).expect("unmounted");
     nodes[A].kill();
@@ -163,6 +160,23 @@ fn an_only_core_node_is_recovered_and_a_member_stops_its_old_machine() {
         let said = nodes[A].start_in_vain();
         assert!(said.contains(expected), "{said}");
     }
+}
+
+#[test]
+fn an_only_core_node_recovers_without_a_member_that_is_ignored() {
+    let scratch = Scratch::new();
+    let nodes = [A, D].map(|it| Node::init(&scratch, ALLIANCE[it]));
+    add_copy(&nodes[A], &scratch);
+    let mut federation = Federation::of(scratch, nodes.into(), &[]);
+    let Federation { nodes, scratch } = &mut federation;
+    nodes[1].kill();
+    let core = &mut nodes[A];
+    restore_as(core, "new", "recovers the core by itself");
+    core.start();
+    core.run(&["recovery", "survey", "--ignore", ALLIANCE[D].name]).success();
+    core.await_status("its seat", |it| !warns(it, "no longer a voter") && !warns(it, "not caught up"));
+    core.run(&["restrictions", "confirm", "--reason", "checked"]).success();
+    register(core, scratch, 1);
 }
 
 #[test]

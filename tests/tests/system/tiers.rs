@@ -82,7 +82,7 @@ fn packs_leave_once_two_copies_are_verified_and_survive_kills_a_restore_and_a_re
     restart(&mut node);
     assert_readable(&node, &scratch, "from the second copy", &samples);
     assert!((1..=25_000_000).contains(&cached_bytes(&node)));
-    assert!(warns(&node.status().expect("running"), "cannot be read from the off-site copy one"));
+    assert!(warns(&node.status().expect("running"), "cannot be read from the continuous copy one"));
 
     let to = scratch.path().join("backup").display().to_string();
     node.run(&["backup", "--to", &to]).success().says("of evicted images");

@@ -2,11 +2,12 @@
 
 use tessera_policy::{ConsentId, Purpose, Uid};
 
-use super::harness::{A, B, C, World, patient, site_id};
+use super::harness::{A, B, C, STUDY, World, patient, site_id};
 use crate::SiteError;
 use crate::features::consent::{
     AccessAfterLifting, BlockingDenial, ConsentError, ConsentState, Revoked, blocking_denials,
 };
+use crate::internal::Refusal;
 
 /// The patient withdraws another site's grant at `at`. Returns the denial.
 fn withdraw(world: &World, at: usize, grant: ConsentId) -> ConsentId {
@@ -99,4 +100,16 @@ fn only_a_denial_that_covers_the_request_is_named() {
     assert!(blocking(B, Purpose::Consultation).is_empty() && blocking(C, Purpose::Treatment).is_empty());
     lift(&world, C, denial);
     assert!(blocking(B, Purpose::Treatment).is_empty());
+}
+
+#[test]
+fn an_export_sees_an_opt_out_from_any_hospital_until_it_is_lifted() {
+    let world = World::with_study();
+    let refusal = || crate::internal::export_refusals(&world[A]).of_study(STUDY).expect("the refusal is read");
+    let grant = world.grant(A, &patient(1));
+    assert_eq!(refusal(), Refusal::None);
+    let denial = withdraw(&world, C, grant);
+    assert_eq!(refusal(), Refusal::InForce);
+    lift(&world, C, denial);
+    assert_eq!(refusal(), Refusal::None);
 }

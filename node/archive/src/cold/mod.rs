@@ -120,7 +120,7 @@ impl Cold {
     fn read_warnings(&self) -> Vec<Message> {
         let failures = locked(&self.failures);
         let reads = failures.iter().map(|(name, Failure { why, .. })| {
-            message!("evicted images cannot be read from the off-site copy {name}: {why}")
+            message!("evicted images cannot be read from the continuous copy {name}: {why}")
         });
         reads.collect()
     }
@@ -136,7 +136,7 @@ impl Cold {
 
     /// Downloads a chunk without the cache, and records the outcome for [`Self::warnings`].
     pub fn download(&self, name: &str, id: [u8; 32], bytes: u32) -> Result<Vec<u8>, String> {
-        let remotes = locked(&self.remotes).clone().ok_or("the off-site copies are not open")?;
+        let remotes = locked(&self.remotes).clone().ok_or("the continuous copies are not open")?;
         let read = remotes.read_chunk(name, id, bytes).map_err(|error| say::whole(&error));
         let mut failures = locked(&self.failures);
         match &read {

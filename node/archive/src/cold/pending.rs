@@ -115,7 +115,7 @@ impl ColdTier for Pending {
 
 impl Pending {
     fn read_sources(&self, pack: u64, out: &mut [u8], offset: u64) -> Result<(), String> {
-        let sources = locked(&self.sources).clone().ok_or("the off-site copies are not open")?;
+        let sources = locked(&self.sources).clone().ok_or("the continuous copies are not open")?;
         let (mut names, mut failure) = (sources.names(), String::new());
         names.sort_by_cached_key(|name| locked(&self.failed_at).get(name).copied());
         for name in names {

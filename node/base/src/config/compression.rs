@@ -8,7 +8,7 @@ use super::Config;
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct CompressionConfig {
-    /// When new images are compressed. `automatic`: on arrival if the node has an off-site copy, and otherwise after a
+    /// When new images are compressed. `automatic`: on arrival if the node has a continuous copy, and otherwise after a
     /// day or before a backup. `on-arrival`: before they are acknowledged. `off`: never; compressed images stay readable.
     pub mode: StorageCompression,
     /// How much the compression of an existing archive may upload in all to each bucket or partner, in bytes. The node

@@ -11,9 +11,9 @@ const CACHE_BYTES_MIN: u64 = 16 << 20;
 pub struct TiersConfig {
     /// Days after its last write at which a pack of images leaves this disk. If unset, all images stay.
     pub evict_after_days: Option<u32>,
-    /// Evict a pack that has one verified off-site copy instead of two. Losing that copy then loses the images.
+    /// Evict a pack that has one verified continuous copy instead of two. Losing that copy then loses the images.
     pub accept_one_copy: bool,
-    /// Disk space for images that were read back from an off-site copy, in bytes (at least 16777216).
+    /// Disk space for images that were read back from a continuous copy, in bytes (at least 16777216).
     pub cache_bytes: u64,
 }
 

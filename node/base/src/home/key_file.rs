@@ -35,6 +35,16 @@ fn unusable(path: &Path, why: impl ToString) -> HomeError {
     HomeError::KeyFile { path: path.to_owned(), why: why.to_string() }
 }
 
+/// Encrypts another small file as `secrets.json` is.
+pub fn seal(key_file: &KeyFile, plain: &[u8]) -> Vec<u8> {
+    key_file.encrypt(plain)
+}
+
+/// Decrypts what [`seal`] wrote, and returns its key file. Other content stays as it is.
+pub fn unseal(content: &mut Vec<u8>) -> Result<Option<KeyFile>, HomeError> {
+    KeyFile::decrypt(content)
+}
+
 impl KeyFile {
     /// Reads the key file, or creates it with a random key.
     pub fn read_or_create(path: &Path) -> Result<Self, HomeError> {
@@ -88,7 +98,7 @@ impl KeyFile {
         let (cipher, nonce) = one_time_key(&self.key, file.salt.as_bytes());
         *content = hex::decode(&file.ciphertext).unwrap_or_default();
         let opened = cipher.open_in_place(nonce, Aad::empty(), content);
-        let bytes = opened.map_err(|_| unusable(&self.path, "it is another node's, or secrets.json is damaged"))?.len();
+        let bytes = opened.map_err(|_| unusable(&self.path, "it is not the file that encrypted these keys"))?.len();
         content.truncate(bytes);
         Ok(())
     }

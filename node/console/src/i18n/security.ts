@@ -74,7 +74,7 @@ export const SECURITY_TERMS = {
     'known-senders': ['Only registered devices add images', '仅接收已登记设备的影像'],
     'audit-digest': ['Audit anchors have an SM3 digest', '审计日志以 SM3 摘要存证'],
     'audit-copy': ['The audit trail is sent to a log server', '审计日志外送'],
-    'off-site': ['A continuous off-site copy is set up', '异地实时备份'],
+    'off-site': ['A continuous copy is set up', '异地实时备份'],
   },
   controlRemedy: {
     profile: ['Set `security = "level-3"` and restart the node.', '请配置 `security = "level-3"` 并重启节点。'],

@@ -30,7 +30,7 @@ export const SETUP_TEXT = {
   ],
   setupCopyWithBackups: [
     'The copy shares a disk with the backups. Unless that is in another building, add a copy elsewhere against fire.',
-    '持续副本与备份在同一块磁盘上。若该磁盘也在本机房，请另设一份异地副本以防火灾。',
+    '持续副本与备份在同一块磁盘上。若该磁盘也在本机房，请在异地另设一份副本以防火灾。',
   ],
   setupSheetHelp: [
     'Only the recovery sheet restores the copy. Run this on the server, print the result, and lock it away outside the server room:',
@@ -39,6 +39,7 @@ export const SETUP_TEXT = {
   setupRestarting: ['Saved. The node is restarting; sign in again when it is back.', '已保存，节点正在重启，稍后请重新登录。'],
   setupContinueAt: ['In a few seconds, continue at {origin}', '请在几秒后打开 {origin} 继续'],
   setupReverted: ['The node could not start with the last change, and has returned to the settings before it.', '上次修改的设置导致节点无法启动，已自动恢复为修改前的设置。'],
+  setupRevertedSeen: ['Dismiss', '知道了'],
   setupPassed: ['Passed', '已通过'],
   setupToDo: ['To do', '待完成'],
   setupTest: ['Test again', '重新检测'],

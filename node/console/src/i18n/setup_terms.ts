@@ -182,6 +182,7 @@ export const SETUP_TERMS = {
     'backup.at': ['Time of day', '每日备份时间'],
     'backup.keep': ['Backups to keep', '保留份数'],
     'backup.passphrase_file': ['Passphrase', '加密口令'],
+    'backup.key_file': ['Key file', '密钥文件'],
   },
   smsKind: {
     critical: ['Critical finding', '危急值'],
@@ -232,6 +233,10 @@ export const SETUP_TERMS = {
     'off_site.endpoint': ['Such as https://s3.health.example', '如 https://s3.health.example'],
     'off_site.prefix': ['Needed if several nodes share the bucket.', '多个节点共用一个存储桶时须各不相同。'],
     'backup.at': ['Such as 02:00', '如 02:00'],
+    'backup.key_file': [
+      'Optional, such as /etc/tessera/keys/node.key, on another disk than the data. The node creates it and encrypts its keys with it. Keep a copy: the backups cannot be restored without it.',
+      '选填，如 /etc/tessera/keys/node.key，不要与数据同盘。节点将生成该文件，用来加密节点密钥。请另存一份，没有它将无法从备份恢复。',
+    ],
     'backup.passphrase_file': [
       'At least 12 characters. Write it down: no restore works without it. If empty, the present setting stays.',
       '至少 12 个字符。请抄写保管，遗失后无法恢复。留空则保持原设置。',

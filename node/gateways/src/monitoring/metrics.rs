@@ -100,7 +100,7 @@ fn storage(out: &mut Exposition, member: &Member) {
     );
     out.gauge(
         "tiers_evicted_bytes",
-        "Size of the packs that are only in off-site copies.",
+        "Size of the packs that are only in continuous copies.",
         archive.pixels().space().evicted_bytes,
     );
     tessera_member::images::write_metrics(archive, out);

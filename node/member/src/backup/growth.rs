@@ -41,6 +41,10 @@ impl Samples {
     }
 }
 
+pub(crate) fn bytes_per_day(home: &Home) -> Option<u64> {
+    Samples::read(home).bytes_per_day()
+}
+
 /// Of the file system at a path.
 pub fn used_and_free(path: &Path) -> anyhow::Result<(u64, u64)> {
     let disk = rustix::fs::statvfs(path)?;
@@ -61,7 +65,7 @@ pub(super) fn sample(member: &Member) -> anyhow::Result<()> {
 pub fn disk_use(member: &Member) -> anyhow::Result<DiskUse> {
     let ((used_bytes, free), space) = (used_and_free(&member.home.pixels())?, member.archive.pixels().space());
     let available_bytes = free.saturating_sub(member.config.archive.free_bytes_min);
-    let growth = Samples::read(&member.home).bytes_per_day();
+    let growth = bytes_per_day(&member.home);
     Ok(DiskUse {
         used_bytes,
         available_bytes,

@@ -9,7 +9,7 @@ use indicatif::ProgressBar;
 use tessera_api::storage::{BackupJob, BackupJobKind, BackupJobOutcome as Outcome, BackupSummary};
 use tessera_api::{Error, Kind};
 use tessera_base::config::BackupConfig;
-use tessera_base::home::replace;
+use tessera_base::home::{Home, replace};
 use tessera_base::internal::spawn_blocking;
 use tessera_base::shares::{self, SHORT};
 use tessera_base::time::{now_ms, rfc3339};
@@ -23,6 +23,8 @@ use crate::Member;
 const FILE: &str = "backup-jobs.json";
 /// A drill unpacks the node's keys, so it stays inside the node's directory.
 const SCRATCH: &str = "drill";
+/// Holds the time at which a backup was last read back without damage, in Unix milliseconds.
+const READ_BACK: &str = "backup-read-back";
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(600);
 
 pub struct Jobs {
@@ -35,8 +37,12 @@ fn is_running(job: &BackupJob) -> bool {
     matches!(job.outcome, Outcome::Running)
 }
 
+pub(crate) fn last_drill_ms(home: &Home) -> Option<u64> {
+    fs::read_to_string(home.root().join(READ_BACK)).ok()?.parse().ok()
+}
+
 /// The time in a backup's name, such as `000001-20260102T030405Z`.
-fn time_of(name: &str) -> Option<String> {
+pub(crate) fn time_of(name: &str) -> Option<String> {
     let it = name.split_once('-').map(|it| it.1).filter(|it| it.is_ascii() && it.len() == 16)?;
     Some(format!("{}-{}-{}:{}:{}", &it[..4], &it[4..6], &it[6..11], &it[11..13], &it[13..]))
 }
@@ -89,7 +95,7 @@ impl Jobs {
         let (this, kind) = (self.clone(), job.kind);
         let work = move || match kind {
             BackupJobKind::Backup => this.back_up(),
-            BackupJobKind::Drill => this.drill(&configured),
+            BackupJobKind::Drill => this.drill(&configured).inspect(|_| this.record_drill()),
         };
         let outcome = spawn_blocking(work).await.unwrap_or_else(|panic| Err(panic.into()));
         let outcome = outcome.unwrap_or_else(|error| Outcome::Failed { error: say::whole(&error) });
@@ -103,6 +109,12 @@ impl Jobs {
         let json = serde_json::to_vec_pretty(last).unwrap_or_default();
         if let Err(error) = replace(&self.member.home.root().join(FILE), &json, 0o600) {
             tracing::warn!(%error, "failed to record a backup job");
+        }
+    }
+
+    fn record_drill(&self) {
+        if let Err(error) = replace(&self.member.home.root().join(READ_BACK), now_ms().to_string().as_bytes(), 0o600) {
+            tracing::warn!(%error, "failed to record the drill");
         }
     }
 

@@ -14,7 +14,7 @@ pub fn coded_warning(home: &Home, site_key: &[u8; 32]) -> Option<Message> {
     };
     Some(message!(
         "a key file is missing or has changed: {why}. Restore it before the node stops: without it, the node cannot \
-         start and its backups cannot be restored. An off-site copy can, with a sheet that was printed earlier"
+         start and its backups cannot be restored. A continuous copy can, with a sheet that was printed earlier"
     ))
 }
 

@@ -28,7 +28,7 @@ use tessera_site::message;
 use zeroize::Zeroizing;
 
 use super::snapshot::{Chunk, ChunkId, Snapshot};
-use super::store::{Directory, Store};
+use super::store::{Directory, Store, explain_refusal};
 use crate::backup_state::{self, HEADER};
 
 const OFF_SITE_HEADER: &str = "tessera-off-site.json";
@@ -159,6 +159,21 @@ pub(crate) fn is_empty_but_for(directory: &Path, allowed: &[&str]) -> anyhow::Re
     Ok(names_in(directory)?.iter().all(|name| name == "lost+found" || allowed.contains(&name.as_str())))
 }
 
+/// Whether a file server, a desktop or a person has added this name to a directory of backups or a copy.
+pub(crate) fn is_foreign(name: &str) -> bool {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
+    name.starts_with('.') || !name.chars().all(is_plain) || ["Thumbs.db", "desktop.ini"].contains(&name)
+}
+
+/// Whether a directory for backups holds only what a new disk or share has, and these names.
+fn is_unused(root: &Path, allowed: &[&str]) -> anyhow::Result<bool> {
+    let is_of_system = |name: &str| {
+        name.starts_with(['.', '@', '#', '$'])
+            || ["lost+found", "System Volume Information", "Thumbs.db", "desktop.ini"].contains(&name)
+    };
+    Ok(names_in(root)?.iter().all(|name| is_of_system(name) || allowed.contains(&name.as_str())))
+}
+
 /// Whether a directory holds backups or an off-site copy. It hangs if a share does.
 pub fn holds_repository(root: &Path) -> bool {
     [HEADER, OFF_SITE_HEADER, SNAPSHOTS].iter().any(|name| fs::File::open(root.join(name)).is_ok())
@@ -179,10 +194,18 @@ impl Repository {
         root.join(HEADER).exists()
     }
 
+    /// Whether the directory holds encrypted backups. It hangs if a share does.
+    pub(crate) fn has_passphrase(root: &Path) -> bool {
+        let json = fs::read(root.join(HEADER)).unwrap_or_default();
+        serde_json::from_slice::<Header>(&json).is_ok_and(|header| header.encryption.is_some())
+    }
+
     /// Opens the repository for reading, which also works on read-only media.
     pub fn open(root: &Path, passphrase: Option<&Passphrase>) -> anyhow::Result<Self> {
         let passphrase = passphrase.cloned();
-        shares::run(root, LONG, move |root| Self::open_shared(root, passphrase.as_ref()))?
+        shares::run(root, LONG, move |root| {
+            Self::open_shared(root, passphrase.as_ref()).map_err(|error| explain_refusal(error, root))
+        })?
     }
 
     fn open_shared(root: &Path, passphrase: Option<&Passphrase>) -> anyhow::Result<Self> {
@@ -201,7 +224,7 @@ impl Repository {
         shares::check_mounted(root)?;
         create_directory(root)?;
         ensure!(
-            Self::exists(root) || is_empty_but_for(root, &[LOCK, CONTINUOUS, &format!("{HEADER}.new")])?,
+            Self::exists(root) || is_unused(root, &[LOCK, CONTINUOUS, &format!("{HEADER}.new")])?,
             message!("{} is not empty and has no {HEADER}: choose an empty directory", root.display())
         );
         let file = fs::File::options().append(true).create(true).open(root.join(LOCK));
@@ -234,7 +257,7 @@ impl Repository {
         held: Option<fs::File>,
     ) -> anyhow::Result<(Self, Header)> {
         let path = root.join(HEADER);
-        ensure!(!root.join(OFF_SITE_HEADER).exists(), message!("{} is an off-site copy: add --sheet", root.display()));
+        ensure!(!root.join(OFF_SITE_HEADER).exists(), message!("{} is a continuous copy: add --sheet", root.display()));
         let json = fs::read(&path).with_context(|| message!("no backup found: cannot read {}", path.display()))?;
         let header = serde_json::from_slice::<Header>(&json).ok().filter(|it| it.checksum == it.expected_checksum());
         let header = header.with_context(|| message!("the backup is damaged: {} is corrupt", path.display()))?;
@@ -421,13 +444,23 @@ impl Repository {
     }
 
     /// Deletes all but the newest `keep` snapshots and the `spared` ones, and the chunks that none of those needs.
-    /// Returns how many. Deletes nothing if one of the newest is damaged.
+    /// Returns how many. A damaged snapshot counts as old, but nothing is deleted if the newest is damaged.
     pub fn prune(&self, keep: usize, spared: &BTreeSet<String>) -> anyhow::Result<usize> {
-        let names = self.snapshots()?;
-        let (old, kept) = names.split_at(names.len().saturating_sub(keep));
-        let (old, mut needed) = (Vec::from_iter(old.iter().filter(|name| !spared.contains(*name))), BTreeSet::new());
-        for name in kept.iter().chain(spared) {
-            needed.extend(self.read_snapshot(name)?.files.iter().flat_map(|file| &file.chunks).map(|chunk| chunk.id));
+        let mut old = Vec::new();
+        let mut needed = BTreeSet::new();
+        let mut kept = 0;
+        for name in self.snapshots()?.into_iter().rev() {
+            let snapshot = match kept {
+                _ if kept >= keep && !spared.contains(&name) => None,
+                0 => Some(self.read_snapshot(&name)?),
+                _ => unless_damaged(self.read_snapshot(&name))?,
+            };
+            let Some(snapshot) = snapshot else {
+                old.push(name);
+                continue;
+            };
+            needed.extend(snapshot.files.iter().flat_map(|file| &file.chunks).map(|chunk| chunk.id));
+            kept += 1;
         }
         for name in &old {
             self.store.delete(&format!("{SNAPSHOTS}/{name}"))?;

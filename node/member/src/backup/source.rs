@@ -20,7 +20,8 @@ use crate::member::{Member, epochs};
 
 pub(crate) const PACKS: &str = "archive/pixels/packs";
 /// Transient files, and those that describe this directory and not its data.
-const SKIPPED: [&str; 22] = [
+const SKIPPED: [&str; 24] = [
+    crate::member::pending_recovery::FILE,
     super::target::WORK,
     tessera_base::fallback::FAILURE,
     tessera_base::fallback::WORKING,
@@ -29,6 +30,7 @@ const SKIPPED: [&str; 22] = [
     "backup-jobs.json",
     "disk-use.json",
     "drill",
+    "leftovers",
     "archive/pixels/incoming",
     "archive/pixels/partial",
     "archive/pixels/LOCK",

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,7 +13,7 @@ use tessera_base::home::sync_entry_of;
 use tessera_base::shares::{self, LONG, SHORT};
 use tessera_site::message;
 
-use super::repository::{create_directory, holds_repository, names_in};
+use super::repository::{create_directory, holds_repository, is_foreign, names_in};
 
 /// Objects under names of `/`-separated segments. A name is never reused for other content, so a store needs neither
 /// locks nor conditional writes. All methods block.
@@ -93,9 +93,32 @@ impl Directory {
         let (this, name) = (self.clone(), name.to_owned());
         shares::run(&self.root, timeout, move |root| {
             this.check_present()?;
-            let done = work(root, &name)?;
+            let done = work(root, &name).map_err(|error| explain_refusal(error, root))?;
             this.check_present().map(|()| done)
         })?
+    }
+}
+
+/// Names the remedy if a directory refuses this user because it belongs to another user ID, as on a second machine.
+pub fn explain_refusal(error: anyhow::Error, root: &Path) -> anyhow::Error {
+    let owner = root.ancestors().find_map(|path| path.metadata().ok()).map(|found| found.uid());
+    with_user_remedy(error, root, owner, rustix::process::geteuid().as_raw())
+}
+
+fn with_user_remedy(error: anyhow::Error, root: &Path, owner: Option<u32>, own: u32) -> anyhow::Error {
+    let mut causes = error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>());
+    let is_refusal = causes.any(|cause| cause.kind() == ErrorKind::PermissionDenied);
+    match owner {
+        Some(0) if is_refusal && own != 0 => anyhow::Error::msg(message!(
+            "{path} belongs to root: run `sudo chown tessera: {path}`",
+            path = root.display()
+        )),
+        Some(owner) if is_refusal && owner != own => anyhow::Error::msg(message!(
+            "{} belongs to user ID {owner}, and this machine's user has {own}. Stop the service, run `sudo usermod -u \
+             {owner} tessera` and `sudo chown -R tessera: /var/lib/tessera /var/spool/tessera`, and repeat this",
+            root.display()
+        )),
+        _ => error,
     }
 }
 
@@ -116,7 +139,11 @@ fn write(root: &Path, name: &str, content: &[u8]) -> anyhow::Result<()> {
 /// Appends the next piece. The file does not stay open, because closing it can hang too.
 fn read_piece(path: &Path, mut content: Vec<u8>) -> io::Result<Vec<u8>> {
     let mut file = fs::File::open(path)?;
-    content.try_reserve_exact((file.metadata()?.len() as usize).saturating_sub(content.len()))?;
+    let found = file.metadata()?;
+    if found.is_dir() {
+        return Err(ErrorKind::IsADirectory.into());
+    }
+    content.try_reserve_exact((found.len() as usize).saturating_sub(content.len()))?;
     file.seek(SeekFrom::Start(content.len() as u64))?;
     file.take(PIECE_BYTES).read_to_end(&mut content)?;
     Ok(content)
@@ -134,7 +161,7 @@ impl Store for Directory {
             let end = content.len() + PIECE_BYTES as usize;
             let read =
                 self.call(name, self.read_timeout, move |root, name| match read_piece(&root.join(name), content) {
-                    Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+                    Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::IsADirectory) => Ok(None),
                     read => read.map(Some).with_context(|| failed("read", &root.join(name))),
                 });
             match read? {
@@ -146,11 +173,15 @@ impl Store for Directory {
 
     fn list(&self, folder: &str) -> anyhow::Result<Vec<String>> {
         let names = self.call(folder, LONG, |root, folder| names_in(&root.join(folder)))?;
-        Ok(names.into_iter().filter(|name| !name.ends_with(DRAFT)).collect())
+        Ok(names.into_iter().filter(|name| !name.ends_with(DRAFT) && !is_foreign(name)).collect())
     }
 
     fn delete(&self, name: &str) -> anyhow::Result<()> {
-        self.call(name, LONG, |root, name| Ok(tessera_base::home::remove_if_there(&root.join(name))?))
+        self.call(name, LONG, |root, name| {
+            let path = root.join(name);
+            // A folder is no object, so somebody else has put it there.
+            if path.is_dir() { Ok(()) } else { Ok(tessera_base::home::remove_if_there(&path)?) }
+        })
     }
 }
 
@@ -161,6 +192,32 @@ fn failed(verb: &str, path: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn what_a_file_server_or_a_person_adds_is_no_object() {
+        let point = tempfile::tempdir().expect("a folder");
+        let store = Directory::new(point.path());
+        store.put("fence/a", b"a").expect("stored");
+        for name in ["@eaDir", "#recycle", ".DS_Store", "Thumbs.db", "a - 副本", "old"] {
+            fs::create_dir(point.path().join("fence").join(name)).expect("created");
+        }
+        assert_eq!(store.list("fence").expect("listed"), ["a", "old"]);
+        assert!(store.get("fence/old").expect("read").is_none() && store.delete("fence/old").is_ok());
+    }
+
+    #[test]
+    fn a_refusal_names_the_user_id_only_if_that_is_the_cause() {
+        for (kind, owner, expected) in [
+            (ErrorKind::PermissionDenied, 998, "usermod -u 998 tessera"),
+            (ErrorKind::PermissionDenied, 0, "chown tessera: /nas"),
+            (ErrorKind::PermissionDenied, 997, "cannot read"),
+            (ErrorKind::NotFound, 998, "cannot read"),
+        ] {
+            let error = anyhow::Error::from(io::Error::from(kind)).context("cannot read");
+            let said = with_user_remedy(error, Path::new("/nas"), Some(owner), 997).to_string();
+            assert!(said.contains(expected), "{said}");
+        }
+    }
 
     #[test]
     fn a_share_that_was_unmounted_is_neither_filled_nor_empty() {

@@ -94,8 +94,8 @@ fn an_increment_reads_only_what_was_appended() {
     assert_eq!(bench.back_up(&repository), (108_000, 8_000));
     let third = bench.path("backup/snapshots").join(&repository.snapshots().expect("names")[2]);
     fs::write(&third, b"damaged").expect("written");
-    assert!(message(repository.prune(2, &[].into())).contains(&third.display().to_string()));
-    assert_eq!(repository.prune(1, &[].into()).expect("pruned"), 3);
+    assert_eq!(repository.prune(2, &[].into()).expect("pruned"), 2, "the second takes the damaged one's place");
+    assert_eq!(repository.prune(1, &[].into()).expect("pruned"), 1);
     let chunks = || bench.stored().into_iter().filter(|path| path.to_string_lossy().contains("/chunks/"));
     assert_eq!(chunks().count(), 3);
     chunks().for_each(|chunk| fs::remove_file(chunk).expect("removed"));

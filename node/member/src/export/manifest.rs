@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use tessera_policy::VisibilityClass;
 use tessera_site::catalogue::Description;
 use tessera_site::features::image_export::{Category, ExportedObject, ExportedStudy};
+use tessera_site::internal::Refusal;
 use tessera_site::message;
 use tessera_site::text::Message;
 use tessera_table::writer::{Value, Writer};
@@ -145,12 +146,21 @@ pub fn label(category: Category) -> Message {
     }
 }
 
-pub(super) fn notes(study: &ExportedStudy) -> String {
+fn refusal_note(refusal: Refusal) -> Option<Message> {
+    match refusal {
+        Refusal::None => None,
+        Refusal::InForce => Some(message!("the patient has opted out of sharing")),
+        Refusal::Unknown => Some(message!("opt-outs at other hospitals could not be checked")),
+    }
+}
+
+pub(super) fn notes(study: &ExportedStudy, refusal: Refusal) -> String {
     let is_corrected = study.objects.iter().any(|it| it.needs_correction);
     let others =
         BTreeSet::from_iter(study.claimed_for.iter().map(|it| format!("{} {}", it.patient_id, it.patient_name)));
     let is_concealed = study.class.visibility != VisibilityClass::Open;
     let notes = [
+        refusal_note(refusal),
         is_corrected.then(|| message!("the export has applied a later correction of the patient")),
         study.is_in_pacs.then(|| message!("images that only the PACS has are not included")),
         study.is_incomplete.then(|| message!("the node never had all of its images, or has written some off")),

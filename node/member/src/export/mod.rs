@@ -74,7 +74,7 @@ impl Export {
             // At once, because the export may never finish.
             progress.suspend(|| say::error(&say::localised(&advice)));
         }
-        let written = Writing::new(self, &member.archive, &plan, progress).run();
+        let written = Writing::new(self, &member, &plan, progress).run();
         let mut exported =
             written.context("the export is not finished; remove the cause and run it again to continue")?;
         (exported.notes, exported.faults) = (scratch.notes.clone(), scratch.faults.clone());

@@ -12,6 +12,7 @@ use tessera_base::{locked, say};
 use tessera_consensus::SiteId;
 use tessera_site::catalogue::{self, Description};
 use tessera_site::features::image_export::{Category, ExportedObject, ExportedStudy, ImageExport, Verdict};
+use tessera_site::internal::ExportRefusals;
 use tessera_site::message;
 use tessera_site::text::Message;
 use tessera_storage::pixels::{ObjectHash, StoreError};
@@ -21,6 +22,7 @@ use super::manifest::{self, Counts, Manifest};
 use super::sweep::Sweep;
 use super::{Export, layout};
 use crate::backup::repository::names_in;
+use crate::member::Member;
 
 const PAGE_STUDIES: usize = 256;
 /// Files that are written at once, so that they share the disk's syncs.
@@ -58,14 +60,17 @@ pub(super) struct Writing<'a> {
     export: &'a Export,
     archive: &'a Archive,
     plan: &'a ImageExport,
+    refusals: ExportRefusals,
     progress: &'a ProgressBar,
     manifests: BTreeMap<String, Manifest>,
     done: Exported,
 }
 
 impl<'a> Writing<'a> {
-    pub fn new(export: &'a Export, archive: &'a Archive, plan: &'a ImageExport, progress: &'a ProgressBar) -> Self {
-        Self { export, archive, plan, progress, manifests: BTreeMap::new(), done: Exported::default() }
+    pub fn new(export: &'a Export, member: &'a Member, plan: &'a ImageExport, progress: &'a ProgressBar) -> Self {
+        let archive = &*member.archive;
+        let refusals = tessera_site::internal::export_refusals(&member.site);
+        Self { export, archive, plan, refusals, progress, manifests: BTreeMap::new(), done: Exported::default() }
     }
 
     pub fn run(mut self) -> anyhow::Result<Exported> {
@@ -128,7 +133,8 @@ impl<'a> Writing<'a> {
         study.objects.retain(|it| !was_freed(it));
         // The order of arrival is the order in the packs.
         study.objects.sort_by_key(|it| (it.category, it.record.receipt.received_ms));
-        let (notes, ExportedStudy { site, description, objects, .. }) = (manifest::notes(&study), &study);
+        let ExportedStudy { site, description, objects, .. } = &study;
+        let notes = manifest::notes(&study, self.refusals.of_study(&description.study)?);
         self.done.studies += u64::from(!objects.is_empty());
         self.done.studies_in_pacs += u64::from(study.is_in_pacs);
         if objects.is_empty() {

@@ -8,7 +8,7 @@ use tessera_storage::pixels::{IndexedPack, Restoring, SiteKey};
 
 use super::listing::Listing;
 use super::sources::Origin;
-use super::{download, mirror};
+use super::{download, leftovers, mirror};
 use crate::backup::manifest::{SHELF_PACKS, Shelf};
 use crate::backup::repository::{Repository, unless_damaged};
 use crate::databases::open_archive;
@@ -20,6 +20,8 @@ struct Attachment<'a> {
     indexed: BTreeMap<u64, IndexedPack>,
     local: BTreeMap<u64, u64>,
     skipped: Vec<String>,
+    /// The packs in which it was.
+    flawed: BTreeSet<u64>,
 }
 
 /// Lets a restored directory start with any or none of its packs. Its databases must be complete and closed. Without
@@ -34,7 +36,8 @@ pub fn attach(
     let engine = open_archive(home, &secrets.site)?;
     let store = Restoring::open(&home.pixels(), SiteKey::new(*secrets.site), &engine)?;
     let (indexed, local) = (store.indexed()?, download::local_packs(home)?);
-    let mut attachment = Attachment { home, repository, store, indexed, local, skipped: Vec::new() };
+    let mut attachment =
+        Attachment { home, repository, store, indexed, local, skipped: Vec::new(), flawed: BTreeSet::new() };
     let (mirrored, mut lacking) = (mirror::mirrored(home), BTreeSet::new());
     for number in attachment.doubtful_shelves(listing) {
         let shelf = unless_damaged(listing.shelf(repository, number))?.flatten();
@@ -48,6 +51,7 @@ pub fn attach(
     if attachment.indexed.keys().any(|pack| !local.contains_key(pack) && !lacking.contains(pack)) {
         origin.record(home)?;
     }
+    leftovers::record_flawed(home, &attachment.flawed)?;
     attachment.store.finish(&lacking)?;
     Ok(attachment.skipped)
 }
@@ -82,8 +86,12 @@ impl Attachment<'_> {
         let is_elsewhere = shelf.is_none() || (held < indexed.bytes && self.store.was_pending(pack)?);
         let is_needed = !is_elsewhere && local < held && (held != indexed.bytes || indexed.is_needed_first);
         if let Some((repository, entry)) = self.repository.zip(entry).filter(|_| is_needed) {
+            let skipped_before = self.skipped.len();
             let fetched = download::fetch((repository, self.home), (pack, entry), Some(&mut self.skipped), &|| false);
             local = unless_damaged(fetched)?.map_or(local, |()| held);
+            if self.skipped.len() > skipped_before {
+                self.flawed.insert(pack);
+            }
         }
         let is_pending = local < indexed.bytes && (is_elsewhere || held >= indexed.bytes);
         if is_pending && self.local.contains_key(&pack) {

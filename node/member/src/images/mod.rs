@@ -5,6 +5,7 @@
 mod attach;
 mod carrying;
 mod download;
+pub(crate) mod leftovers;
 mod listing;
 mod mirror;
 mod sources;
@@ -16,6 +17,7 @@ pub use attach::attach;
 pub use carrying::release_carried;
 pub use listing::Listing;
 pub use mirror::mirror;
+pub(crate) use sources::record_fallback;
 pub use sources::{Origin, check_none_pending, connect};
 pub use status::{findings, write_metrics};
 pub use worker::{copy_back, stop_copying};

@@ -41,6 +41,16 @@ fn origins(home: &Home) -> Vec<Origin> {
     std::fs::read(origins_file(home)).ok().and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default()
 }
 
+/// Adds a source that the node tries last for its pending packs, if it has any.
+pub(crate) fn record_fallback(home: &Home, origin: Origin) -> anyhow::Result<()> {
+    let mut all = origins(home);
+    if all.is_empty() || all.contains(&origin) {
+        return Ok(());
+    }
+    all.push(origin);
+    Ok(replace(&origins_file(home), &serde_json::to_vec_pretty(&all)?, 0o600)?)
+}
+
 /// A rebuilt database would know nothing of the pending packs.
 pub fn check_none_pending(home: &Home) -> anyhow::Result<()> {
     let file = origins_file(home);

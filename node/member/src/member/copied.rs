@@ -8,6 +8,7 @@ use tessera_site::message;
 use tessera_site::text::Message;
 
 use super::epochs::directory;
+use super::pending_recovery::PendingRecovery;
 use super::seat::ANCHOR;
 use crate::member::Member;
 
@@ -31,6 +32,17 @@ impl Member {
 
     /// The remedy for a lost seat if the rest of the core is no quorum, and so cannot approve a promotion.
     pub(super) fn recovery_remedy(&self) -> anyhow::Result<Option<Message>> {
+        if PendingRecovery::read(&self.home).is_some() {
+            let awaited = tessera_base::locked(&self.awaited_by_recovery).clone();
+            return Ok(Some(match awaited.first() {
+                None => message!("the core recovers by itself in a moment"),
+                Some(first) => message!(
+                    "the core recovers by itself once these nodes have answered: {}. If one is lost for good, give up \
+                     the entries that only it has with `tessera recovery survey --ignore {first}`",
+                    awaited.join(", ")
+                ),
+            }));
+        }
         let core = self.replica.core()?;
         let is_essential = core.member(&self.node).is_some() && core.members().len() <= core.threshold();
         Ok(is_essential.then(|| {

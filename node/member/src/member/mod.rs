@@ -26,6 +26,7 @@ pub mod hosting;
 mod liars_tests;
 pub mod membership;
 pub mod peers;
+pub(crate) mod pending_recovery;
 mod proposal_room;
 pub mod purging;
 pub mod relays;
@@ -122,6 +123,8 @@ pub struct Member {
     seat_lost: Mutex<Option<String>>,
     /// Nodes that a recovery survey connects to, although the restored ledger does not know them.
     pub surveyed: Mutex<Vec<SignedJoin>>,
+    /// The names of the nodes for which the only core node's recovery waits.
+    pub(crate) awaited_by_recovery: Mutex<Vec<String>>,
     /// Set if the core certified another ledger than this node's.
     divergence: OnceLock<Message>,
     disagreement: Disagreement,
@@ -204,6 +207,7 @@ impl Member {
             overtaken: watch::Sender::default(),
             seat_lost: Mutex::default(),
             surveyed: Mutex::default(),
+            awaited_by_recovery: Mutex::default(),
             divergence: OnceLock::new(),
             disagreement: Disagreement::default(),
             config,

@@ -117,12 +117,33 @@ impl Member {
         };
         let mut warnings = self.unconfigured_site_warnings()?;
         warnings.extend(self.succession_warnings()?);
+        warnings.extend(self.renamed_site_warnings()?);
         warnings.extend(eligible.iter().map(|site| warning(&site.id, None)));
         warnings.extend(blocked.iter().map(|(site, why)| warning(site, Some(*why))));
         Ok(warnings)
     }
 
     in_english!(site_warnings(&self) -> anyhow::Result<Vec<String>> = coded_site_warnings);
+
+    /// The ledger keeps the name with which a site joined, so an edited one stays on this node.
+    fn renamed_site_warnings(&self) -> anyhow::Result<Vec<Message>> {
+        let Some(record) = kernel::node(self.replica.view(), &self.node)? else { return Ok(Vec::new()) };
+        let mut warnings = Vec::new();
+        for declared in record.sites() {
+            let Some(configured) = self.config.site.iter().find(|site| site.id == declared.id) else { continue };
+            let shown = self.ledger().name_or(&declared.id, &declared.legal_name);
+            if configured.legal_name != declared.legal_name && configured.legal_name != shown {
+                warnings.push(message!(
+                    "the site {} is shown as {} everywhere, although tessera.toml now says {}: rename it in the \
+                     console's directory or with `tessera directory`",
+                    declared.id,
+                    shown,
+                    configured.legal_name
+                ));
+            }
+        }
+        Ok(warnings)
+    }
 
     /// Added sites that nobody serves, as after restoring a configuration from before the addition.
     fn unconfigured_site_warnings(&self) -> anyhow::Result<Vec<Message>> {

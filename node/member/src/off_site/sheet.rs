@@ -34,6 +34,11 @@ impl RecoveryKey {
     }
 }
 
+/// What [`Repository::id_of`] gives in every copy of the node with this key.
+pub(crate) fn id_in_copies(site_key: &[u8; 32], content: &[u8]) -> [u8; 32] {
+    Repository::off_site(Box::new(Directory::new("")), "", &RecoveryKey::of(site_key).for_content()).id_of(content)
+}
+
 #[derive(Serialize, Deserialize)]
 pub enum Location {
     Directory(PathBuf),

@@ -114,7 +114,7 @@ impl Folder {
 /// Has the worker replace a chunk of a pack that is damaged in the copy `name`.
 pub fn resend(home: &Home, name: &str, pack: u64, chunk: &Chunk) {
     if let Err(error) = Folder::of(home, name).write(&Resend { pack: Some(pack), id: chunk.id }.file(), b"") {
-        tracing::warn!(%error, name, "failed to record damage to the off-site copy");
+        tracing::warn!(%error, name, "failed to record damage to the continuous copy");
     }
 }
 

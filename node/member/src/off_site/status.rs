@@ -30,6 +30,21 @@ pub(crate) fn reached_ms(home: &tessera_base::home::Home, config: &OffSiteConfig
     state.copied_ms.or(state.was_used.then_some(state.protected_ms))
 }
 
+/// What a copy's stored state says about a restore from it.
+pub(crate) struct LastKnown {
+    pub copied_ms: Option<u64>,
+    pub checked_ms: Option<u64>,
+    pub is_failing: bool,
+}
+
+/// It needs no running node.
+pub(crate) fn last_known(home: &tessera_base::home::Home, config: &OffSiteConfig) -> LastKnown {
+    let state = Folder::of(home, &config.name).load();
+    let state = Some(state).filter(|state| state.location == config.location()).unwrap_or_default();
+    let [round_failure, ..] = &state.failures;
+    LastKnown { copied_ms: state.copied_ms, checked_ms: state.checked_ms, is_failing: round_failure.is_some() }
+}
+
 fn status_of(member: &Member, config: &OffSiteConfig) -> OffSiteStatus {
     let (home, folder, location) = (&member.home, Folder::of(&member.home, &config.name), config.location());
     let state = Some(folder.load()).filter(|state| state.location == location).unwrap_or_default();
@@ -67,45 +82,54 @@ fn status_of(member: &Member, config: &OffSiteConfig) -> OffSiteStatus {
 }
 
 pub fn coded_warnings(member: &Member) -> Vec<Message> {
-    let mut warnings = Vec::new();
-    for copy in status(member) {
-        let OffSiteStatus { name, unprotected_seconds, damaged_chunks, missing_packs, .. } = &copy;
-        let mut warn = |text: Message| warnings.push(message!("the off-site copy {name} {text}"));
-        copy.failure.iter().for_each(|why| warn(message!("failed: {why}")));
-        match (copy.copied_at, unprotected_seconds) {
-            _ if !copy.is_behind => {}
-            (None, _) if copy.failure.is_some() => {}
-            (None, _) => warn("is not yet complete".into()),
-            (_, 0) => warn("is behind: it has all images, but not the newest state of the databases".into()),
-            _ => warn(message!("is behind: the oldest unprotected image is {unprotected_seconds} s old")),
-        }
-        if copy.records_copied_at.is_some() && copy.records_behind_seconds > RECORDS_LAG_SECONDS_MAX {
-            warn(message!(
-                "lacks the records of the last {} s, which a restore would lose. Check the link to the copy and its \
-                 free space",
-                copy.records_behind_seconds
-            ));
-        }
-        if *damaged_chunks > 0 {
-            warn(message!("has {damaged_chunks} damaged chunks. The node replaces those that it has on its own disk"));
-        }
-        if *missing_packs > 0 {
-            warn(message!(
-                "lacks parts of {missing_packs} image packs, which are damaged or absent on this node's disk, or \
-                 were evicted before this copy began"
-            ));
-        }
-        for snapshot in &copy.preserved {
-            warn(message!(
-                "preserves the snapshot {snapshot}, which may hold data that this node lacks. Restore it, or give it \
-                 up with `tessera off-site release --name {name} {snapshot}`"
-            ));
-        }
-        if !copy.has_sheet {
-            warn(message!("has no current recovery sheet: print one with `tessera off-site sheet --name {name}`"));
-        }
+    status(member).iter().flat_map(warnings_of).collect()
+}
+
+/// Its failure comes first, and explains its lag.
+pub fn warnings_of(copy: &OffSiteStatus) -> Vec<Message> {
+    let OffSiteStatus { name, damaged_chunks, missing_packs, .. } = copy;
+    let mut texts = Vec::new();
+    texts.extend(
+        copy.failure.as_ref().map(|why| message!("failed: {}", Message::from_stored(why))).or_else(|| lag_of(copy)),
+    );
+    if *damaged_chunks > 0 {
+        texts
+            .push(message!("has {damaged_chunks} damaged chunks. The node replaces those that it has on its own disk"));
     }
-    warnings
+    if *missing_packs > 0 {
+        texts.push(message!(
+            "lacks parts of {missing_packs} image packs, which are damaged or absent on this node's disk, or \
+             were evicted before this copy began"
+        ));
+    }
+    for snapshot in &copy.preserved {
+        texts.push(message!(
+            "preserves the snapshot {snapshot}, which may hold data that this node lacks. Restoring it would lose \
+             everything since. If nothing is missing, give it up with `tessera off-site release --name {name} \
+             {snapshot}`"
+        ));
+    }
+    if !copy.has_sheet {
+        texts.push(message!("has no current recovery sheet: print one with `tessera off-site sheet --name {name}`"));
+    }
+    texts.into_iter().map(|text| message!("the continuous copy {name} {text}")).collect()
+}
+
+fn lag_of(copy: &OffSiteStatus) -> Option<Message> {
+    let unprotected_seconds = copy.unprotected_seconds;
+    if copy.records_copied_at.is_some() && copy.records_behind_seconds > RECORDS_LAG_SECONDS_MAX {
+        return Some(message!(
+            "lacks the records of the last {} s, which a restore would lose. Check the link to the copy and its free \
+             space",
+            copy.records_behind_seconds
+        ));
+    }
+    match (copy.copied_at, unprotected_seconds) {
+        _ if !copy.is_behind => None,
+        (None, _) => Some("is not yet complete".into()),
+        (_, 0) => Some("is behind: it has all images, but not the newest state of the databases".into()),
+        _ => Some(message!("is behind: the oldest unprotected image is {unprotected_seconds} s old")),
+    }
 }
 
 in_english!(warnings(member: &Member) -> Vec<String> = coded_warnings);

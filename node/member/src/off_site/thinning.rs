@@ -31,13 +31,30 @@ pub(super) fn thin(
     let (mut spared, retained) = (expiry.held(repository)?, expiry.retained(&names));
     spared.extend(repository.read_manifest(head)?.preserved);
     let doomed = names.iter().filter(|name| !retained.contains(name) && !spared.contains(*name));
-    let doomed: BTreeSet<&String> = doomed.take(SNAPSHOTS_PER_PASS_MAX).collect();
+    let mut doomed: BTreeSet<&String> = doomed.take(SNAPSHOTS_PER_PASS_MAX).collect();
+    let unreadable = damaged(repository, names.iter().filter(|name| !doomed.contains(name)))?;
+    doomed.extend(unreadable);
     let unfinished = BTreeSet::from_iter(repository.store().list(THINNED)?);
     if !doomed.is_empty() || !unfinished.is_empty() {
         delete(repository, source, &names, &doomed, &unfinished)?;
     }
     let oldest = names.iter().find(|name| !doomed.contains(name)).unwrap_or(head);
     Ok(Some(repository.read_manifest(oldest)?.created_ms))
+}
+
+/// Such a snapshot restores nothing, and would stop every thinning until it expires.
+fn damaged<'n>(
+    repository: &Repository,
+    names: impl Iterator<Item = &'n String> + Send,
+) -> anyhow::Result<Vec<&'n String>> {
+    let found = Mutex::new(Vec::new());
+    workers::for_each(names, |name, _| {
+        if unless_damaged(repository.read_manifest(name))?.is_none() {
+            locked(&found).push(name);
+        }
+        Ok(())
+    })?;
+    Ok(std::mem::take(&mut *locked(&found)))
 }
 
 /// Finds what an earlier machine had uploaded for a snapshot that it never wrote, and whose serial number `writer`

@@ -8,6 +8,7 @@ use anyhow::ensure;
 use tessera_base::shares::{self, LONG};
 use tessera_base::time::now_ms;
 use tessera_base::{locked, say};
+use tessera_site::message;
 use tokio::task::JoinSet;
 
 use super::capture::extent;
@@ -18,10 +19,11 @@ use super::round::Copier;
 use super::state::CHECK_REQUEST;
 use super::upload::Target;
 use super::writer::Writer;
-use super::{location, upkeep};
+use super::{location, start_again, upkeep};
 use crate::backup::journal;
 use crate::backup::repository::{Repository, create_directory};
 use crate::backup::source::resolve;
+use crate::copy_progress::Progress;
 use crate::member::Member;
 use crate::member::claim::Claim;
 
@@ -76,7 +78,15 @@ pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
 /// Its failures stay in memory, so that it never waits for the state's file.
 fn ship(member: &Arc<Member>, target: &Target) {
     let (mut shipper, mut opened, mut pause) = (Shipper::new(target, &**member), None, Duration::ZERO);
+    let mut writer = target.state().writer;
     while target.wait_until(Instant::now() + pause).is_ok() {
+        // A copy that was started again has none of the old log.
+        if writer != target.state().writer {
+            writer = target.state().writer;
+            shipper = Shipper::new(target, &**member);
+            opened = None;
+            target.progress.set(Progress::forget_log);
+        }
         // The first round creates the copy.
         if opened.is_none() && !target.state().was_used {
             pause = POLL_INTERVAL / 10;
@@ -95,6 +105,20 @@ fn ship(member: &Arc<Member>, target: &Target) {
             }
         }
     }
+}
+
+fn gone(member: &Member, target: &Target) -> String {
+    let backups = member.config.backup.as_ref().map(|backup| &backup.to);
+    if target.config.directory.as_ref().zip(backups).is_some_and(|(copy, backups)| copy.starts_with(backups)) {
+        return "it is gone. Check that its disk is mounted, or run `tessera backup --start-again` if it is a new disk"
+            .to_owned();
+    }
+    let text = message!(
+        "it is gone. Check that its disk is mounted. To start a new copy, which gets evicted images only from other \
+         copies, stop the node and delete {}",
+        target.folder.path("").display()
+    );
+    text.to_string()
 }
 
 impl Task {
@@ -122,10 +146,10 @@ impl Task {
             };
             let failure = outcome.err().map(|error| say::whole(&error));
             if failure.is_some() && self.target.state().failures[self.index].is_none() {
-                tracing::warn!(name, error = failure, "the off-site copy failed; will retry");
+                tracing::warn!(name, error = failure, "the continuous copy failed; will retry");
             }
             if let Err(error) = self.target.update(|state| state.failures[self.index] = failure) {
-                tracing::warn!(name, %error, "failed to record the state of the off-site copy");
+                tracing::warn!(name, %error, "failed to record the state of the continuous copy");
             }
         }
     }
@@ -174,6 +198,7 @@ impl Task {
     }
 
     fn begin(&self, may_take_over: bool) -> anyhow::Result<Copier<'_>> {
+        start_again::carry_out(&self.target)?;
         let (member, target, was_used) = (&self.member, &*self.target, self.target.state().was_used);
         if let Some(directory) = target.config.directory.as_ref().filter(|_| !was_used) {
             let is_inside = shares::run(directory, LONG, resolve)??.starts_with(resolve(member.home.root())?);
@@ -188,12 +213,7 @@ impl Task {
         if !repository.is_initialised()? {
             target.update(|state| (state.copied_ms, state.extent) = (None, None))?;
             // Starting again in an empty mount point would fill the system's disk.
-            ensure!(
-                !was_used,
-                "it is gone. Check that its disk is mounted. To start a new copy, which gets evicted \
-                 images only from other copies, stop the node and delete {}",
-                target.folder.path("").display()
-            );
+            ensure!(!was_used, gone(member, target));
             repository.initialise()?;
         }
         target.update(|state| state.was_used = true)?;
@@ -205,7 +225,7 @@ impl Task {
             tokio::runtime::Handle::current().block_on(member.site.restrictions().reload())?;
         }
         for damage in downloaded? {
-            tracing::warn!(damage, "cannot read a restriction from the off-site copy");
+            tracing::warn!(damage, "cannot read a restriction from the continuous copy");
         }
         // The last upload of a fenced machine may arrive late.
         let may_take_over = may_take_over || Claim::read(&member.home)?.fences;
@@ -258,7 +278,7 @@ impl Task {
                     name = self.target.config.name,
                     damaged,
                     is_whole = is_requested,
-                    "off-site copy read back"
+                    "continuous copy read back"
                 );
                 match (is_requested, damaged) {
                     (true, _) => folder.remove(CHECK_REQUEST)?,

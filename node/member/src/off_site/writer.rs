@@ -17,6 +17,14 @@ const CACHED_SHELVES_MAX: usize = 16;
 const UNMARKED_SEGMENTS_MAX: u64 = 360;
 const FOREIGN_HEAD: &str = "its newest snapshot is not the one that this node wrote. Check that its disk is mounted \
     and that no other copy of this node runs, then restart the node";
+const WENT_BACK: &str = "it has gone back to an earlier state, as when a file server is rolled back. This node has \
+    lost nothing: check that the right disk is mounted, then restart the node to bring the copy up to date";
+
+/// Says why `found` is not the snapshot that was `written` last.
+fn unexpected_head(found: Option<&String>, written: Option<&String>) -> &'static str {
+    let serial = |name: Option<&String>| name.and_then(|name| manifest::serial(name));
+    if found.is_some() && serial(found) < serial(written) { WENT_BACK } else { FOREIGN_HEAD }
+}
 
 pub(super) struct Writer<'t> {
     pub uploader: Uploader<'t>,
@@ -41,7 +49,7 @@ impl<'t> Writer<'t> {
         let (names, own) = (repository.manifests()?, target.state().heads);
         let head = names.last().cloned();
         let is_foreign = head.as_ref().is_some_and(|head| !own.contains(head));
-        ensure!(may_take_over || !is_foreign, FOREIGN_HEAD);
+        ensure!(may_take_over || !is_foreign, unexpected_head(head.as_ref(), own.first()));
         let newest = newest_intact(&repository, names.iter())?;
         let base = newest_intact(&repository, names.iter().filter(|name| own.contains(name)))?;
         let has_diverged = is_foreign || (head.is_some() && base.is_none());
@@ -105,7 +113,8 @@ impl<'t> Writer<'t> {
     }
 
     pub fn check_head(&self) -> anyhow::Result<()> {
-        ensure!(self.uploader.repository.manifests()?.pop() == self.head, FOREIGN_HEAD);
+        let found = self.uploader.repository.manifests()?.pop();
+        ensure!(found == self.head, unexpected_head(found.as_ref(), self.head.as_ref()));
         Ok(())
     }
 

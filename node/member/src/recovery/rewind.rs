@@ -78,7 +78,7 @@ pub fn run(Rewind { dir, confirm, out, without, restored }: Rewind) -> anyhow::R
     }
     let (out, reason) = (out.unwrap_or_else(|| dir.dir.join("rewind.statement")), "false time".into());
     let options = RecoveryStatement { dir, without, excluded_will_sign: false, restored, reason, out };
-    let statement = write_statement(&stopped, &options, true)?;
+    let statement = write_statement(&stopped.signer(), &options, true)?;
     if !is_alone {
         return Ok(message!(
             "This node has stopped signing. Send {} to the operator who runs `tessera recovery decide`",

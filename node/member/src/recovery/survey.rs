@@ -25,11 +25,12 @@ use crate::arguments;
 use crate::member::Member;
 use crate::member::following::active_peers;
 use crate::member::membership::{self, unknown_nodes};
+use crate::member::pending_recovery::PendingRecovery;
 
 const PEERS_AT_ONCE: usize = 32;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A working core certifies several times within this.
-const QUIET: Duration = Duration::from_secs(12);
+pub(super) const QUIET: Duration = Duration::from_secs(12);
 /// How long to wait for nodes that do not answer, or that have entries which do not arrive.
 const TIMEOUT: Duration = Duration::from_secs(45);
 const VALID_MS: u64 = 24 * 3_600_000;
@@ -50,6 +51,11 @@ pub async fn ask_peers(member: &Member, tickets: Vec<Vec<u8>>) -> anyhow::Result
     if std::mem::replace(&mut *locked(&member.surveyed), tickets.clone()) != tickets {
         membership::admit(member).await?;
     }
+    ask_known_peers(member).await
+}
+
+/// The same, with the tickets of the last survey.
+pub(super) async fn ask_known_peers(member: &Member) -> anyhow::Result<SurveyAnswers> {
     let nodes = active_peers(member)?.into_iter().map(|(_, record)| record.join).chain(unknown_nodes(member)?);
     let nodes = nodes.map(|ticket| (ticket.node_id(), ticket.join.name));
     let asked: Vec<_> = nodes.map(|(node, name)| async move { (name, position_at(member, node).await) }).collect();
@@ -78,6 +84,7 @@ pub async fn run(options: &arguments::RecoverySurvey) -> anyhow::Result<()> {
     };
     let tickets = options.ticket.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;
     tell!("Asking every node for its newest certified entries. This takes up to a minute, plus the download.");
+    let is_automatic = PendingRecovery::read(&home).is_some();
     let answers = catch_up(&home, &tickets, &options.ignore).await?;
     for (name, position) in &answers.peers {
         match position {
@@ -85,7 +92,7 @@ pub async fn run(options: &arguments::RecoverySurvey) -> anyhow::Result<()> {
             None => tell!("  {name:<24} unreachable"),
         }
     }
-    replace(&home.survey(), &serde_json::to_vec(&Completed { at_ms: now_ms(), position: answers.own })?, 0o644)?;
+    record(&home, answers.own)?;
     tell!("This node has {} certified entries, in epoch {}.", answers.own.entries, answers.own.epoch);
     if answers.peers.iter().any(|(_, position)| position.is_none()) {
         tell!(
@@ -93,18 +100,43 @@ pub async fn run(options: &arguments::RecoverySurvey) -> anyhow::Result<()> {
         );
     }
     tell!("If a node that joined after the backup is missing above, repeat the survey with --ticket and its ticket.");
-    tell!("Next, stop this node and run `tessera recovery statement --restored`.");
+    if is_automatic {
+        tell!("The node recovers the core by itself once every node has answered or is named in --ignore.");
+    } else {
+        tell!("Next, stop this node and run `tessera recovery statement --restored`.");
+    }
     Ok(())
+}
+
+pub(super) fn record(home: &Home, position: Position) -> anyhow::Result<()> {
+    Ok(replace(&home.survey(), &serde_json::to_vec(&Completed { at_ms: now_ms(), position })?, 0o644)?)
+}
+
+/// Tells a node that recovers by itself not to wait for these.
+fn pass_on_ignored(home: &Home, ignored: &[String]) -> anyhow::Result<()> {
+    let Some(mut pending) = PendingRecovery::read(home) else { return Ok(()) };
+    let new = Vec::from_iter(ignored.iter().filter(|name| !pending.ignored.contains(name)).cloned());
+    if new.is_empty() {
+        return Ok(());
+    }
+    home.check_owner()?;
+    pending.ignored.extend(new);
+    pending.write(home)
 }
 
 /// Polls until no node is ahead and nothing more is certified.
 async fn catch_up(home: &Home, tickets: &[Vec<u8>], ignored: &[String]) -> anyhow::Result<SurveyAnswers> {
     let (mut seen, mut changed, mut heartbeats) = (None, Instant::now(), 0);
+    let is_automatic = PendingRecovery::read(home).is_some();
     loop {
         let answers: SurveyAnswers = call(&home.socket(), api::ledger::survey(tickets.to_vec()), |_| {}).await?;
         if let Some(name) = ignored.iter().find(|name| answers.peers.iter().all(|(peer, _)| peer != *name)) {
             bail!(message!("--ignore {name}: no other node has this name; `tessera members` lists them"));
         }
+        if is_automatic && PendingRecovery::read(home).is_none() {
+            return Ok(answers);
+        }
+        pass_on_ignored(home, ignored)?;
         let counted = || answers.peers.iter().filter(|(name, _)| !ignored.contains(name));
         let ahead = counted().find(|(_, position)| *position > Some(answers.own));
         if seen.replace((answers.own, answers.certified_at_ms)) != seen {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Mutex;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use tessera_base::config::Config;
 use tessera_base::home::{Home, KeyFile};
 use tessera_base::locked;
@@ -17,12 +17,12 @@ use super::state::Held;
 use super::{Restoration, Source};
 use crate::backup::download::is_damage;
 use crate::backup::repository::Repository;
-use crate::backup::restore::{Backup, Restored, forfeit_seats};
+use crate::backup::restore::{Backup, LARGE_BYTES, Restored, forfeit_seats};
 use crate::backup::source::PACKS;
 use crate::backup::{rotated_keys, target};
-use crate::images::{self, Listing, Origin};
+use crate::images::{self, Listing, Origin, leftovers};
 use crate::takeover::{self, Keys};
-use crate::{off_site, restrictions};
+use crate::{key_protection, off_site, restrictions};
 
 const NO_BASE: &str = "the databases have not been downloaded yet";
 /// The node may have stopped writing to an older copy, whose journal then lacks revocations.
@@ -58,7 +58,11 @@ impl Restoration {
             locked(&pages).insert(error.to_string());
             Ok(())
         };
-        let mut packs = download.request(|it| it.expand(&held.manifest, false, on_error))?.files;
+        let snapshot = download.request(|repository| match source.is_backup() {
+            true => repository.read_snapshot(&held.snapshot),
+            false => repository.expand(&held.manifest, false, on_error),
+        });
+        let mut packs = snapshot?.files;
         packs.retain(|file| file.is_pack());
         if self.state.is_finishing {
             // Attaching the images may have changed the packs that are here.
@@ -68,7 +72,19 @@ impl Restoration {
             std::fs::create_dir_all(root.join(PACKS))?;
             target::remove_strays(&root.join(PACKS), |name| paths.contains(&format!("{PACKS}/{name}")))?;
         }
-        let mut skipped = download.files(&self.home, root, &download.plan(&self.home, root, &packs)?, skips_damage)?;
+        let mut skipped =
+            match download.files(&self.home, root, &download.plan(&self.home, root, &packs)?, skips_damage) {
+                Err(error) if is_damage(&error) && !self.others.is_empty() => {
+                    // The node takes each chunk of the damaged packs from a source that has it intact.
+                    for pack in download.plan(&self.home, root, &packs)? {
+                        if let Err(error) = download.files(&self.home, root, &[pack], false) {
+                            ensure!(is_damage(&error), error);
+                        }
+                    }
+                    Vec::new()
+                }
+                copied => copied?,
+            };
         skipped.extend(std::mem::take(&mut *locked(&pages)));
         Ok(skipped)
     }
@@ -93,38 +109,101 @@ impl Restoration {
     }
 
     pub(super) fn attach_images(&self, held: &Held, source: Option<&Source>) -> anyhow::Result<Vec<String>> {
-        let mut origin = Origin::copy(&held.copy, &held.snapshot);
-        if let Some(directory) = source.and_then(|it| it.moved_to.as_deref()) {
-            origin = origin.at(directory);
+        let Some(source) = source else {
+            return images::attach(
+                &self.home,
+                Origin::copy(&held.copy, &held.snapshot),
+                &Listing::of_copy(&held.manifest),
+                None,
+            );
+        };
+        // A backup names the packs of its own moment, so with all of them the node starts as after a power failure.
+        if source.is_backup() && !target::is_standby(&self.home) && self.has_packs_of(source, held)? {
+            return Ok(Vec::new());
         }
-        images::attach(&self.home, origin, &Listing::of_copy(&held.manifest), source.map(|it| &*it.repository))
+        let listing = source.listing(&held.snapshot, &held.manifest)?;
+        images::attach(&self.home, source.origin(&held.snapshot), &listing, Some(&source.repository))
+    }
+
+    fn has_packs_of(&self, backup: &Source, held: &Held) -> anyhow::Result<bool> {
+        let files = backup.repository.read_snapshot(&held.snapshot)?.files;
+        let length = |path: &str| self.home.root().join(path).metadata().ok().map(|found| found.len());
+        Ok(files.iter().filter(|file| file.is_pack()).all(|pack| length(&pack.path) == Some(pack.bytes())))
     }
 
     /// Without a `source`, it sends no request. After a kill it can be called again.
     pub fn finish(mut self, source: Option<&Source>) -> anyhow::Result<Finished> {
         let held = self.end_replay()?;
-        let source = source.and_then(|given| [given].into_iter().chain(&self.source).find(|it| self.holds(it)));
-        let (home, repository) = (&self.home, source.map(|it| &*it.repository));
-        let skipped = [self.attach_images(&held, source)?, self.damaged_journal.clone()].concat();
+        let source =
+            source.and_then(|given| [given].into_iter().chain(&self.source).find(|it| self.holds(it))).cloned();
+        let repository = source.as_ref().map(|source| &*source.repository);
+        self.open_keys()?;
+        let had_key_file = self.had_locked_keys || held.manifest.had_key_file;
+        self.protect_keys()?;
+        self.notes.extend(key_protection::protect_restored(&self.home, had_key_file)?);
+        self.import_journals(source.as_ref())?;
+        let others = self.take_from_others(&held)?;
+        let skipped = [self.attach_images(&held, source.as_ref())?, self.damaged_journal.clone()].concat();
+        self.record_fallbacks(&others)?;
+        let home = &self.home;
+        leftovers::hand_over_kept(home)?;
         repository.map(|it| rotated_keys::recover(home, it)).transpose()?;
-        restrictions::mark_restored(home)?;
+        self.mark_restored(&held)?;
+        let has_lost_seat = forfeit_seats(home).context("the restored databases cannot be opened")?;
+        let notes = [self.notes.clone(), self.claim_node(repository, has_lost_seat)?].concat();
+        expect_copies(home)?;
+        let own = (!held.is_backup()).then_some((held.copy, held.snapshot));
+        for (copy, snapshot) in others.into_iter().filter_map(|older| older.ancestor).chain(own) {
+            off_site::record_restore(home, &copy, &snapshot)?;
+        }
+        target::release(home)?;
+        Ok(Finished { has_lost_seat, skipped, notes })
+    }
+
+    /// Tells the node's first start how complete its records are.
+    fn mark_restored(&self, held: &Held) -> anyhow::Result<()> {
+        restrictions::mark_restored(&self.home)?;
         if let Some(cursor) = held.cursor() {
             let end = match (self.is_current && cursor.gap.is_none(), cursor.is_closed) {
                 (false, _) => LogEnd::Gap,
                 (true, true) => LogEnd::Closed,
                 (true, false) => LogEnd::Open,
             };
-            restrictions::mark_replayed(home, ReplayedLog::new(UnixMillis(held.until_ms()), end))?;
-        } else if self.journal_at.is_some() && self.damaged_journal.is_empty() && is_recent(held.until_ms()) {
-            restrictions::mark_from_copy(home)?;
+            return restrictions::mark_replayed(&self.home, ReplayedLog::new(UnixMillis(held.until_ms()), end));
         }
-        let has_lost_seat = forfeit_seats(home).context("the restored databases cannot be opened")?;
-        let keys = if self.keeps_keys { Keys::Keep } else { Keys::Replace };
-        let notes = [self.notes.clone(), takeover::mark(home, repository, keys)?].concat();
-        expect_copies(home)?;
-        off_site::record_restore(home, &held.copy, &held.snapshot)?;
-        target::release(home)?;
-        Ok(Finished { has_lost_seat, skipped, notes })
+        if !held.is_backup()
+            && self.journal_at.is_some()
+            && self.damaged_journal.is_empty()
+            && is_recent(held.until_ms())
+        {
+            restrictions::mark_from_copy(&self.home)?;
+        }
+        Ok(())
+    }
+
+    /// Returns what to tell the operator.
+    fn claim_node(&self, repository: Option<&Repository>, has_lost_seat: bool) -> anyhow::Result<Vec<Message>> {
+        if !self.takes_over {
+            takeover::mark_backup(&self.home)?;
+            return if has_lost_seat { takeover::regain_seat(&self.home) } else { Ok(Vec::new()) };
+        }
+        let copies = self.others.iter().map(|other| &*other.repository);
+        let copy = repository.into_iter().chain(copies).find(|repository| repository.directory().is_none());
+        takeover::mark(&self.home, copy, if self.keeps_keys { Keys::Keep } else { Keys::Replace })
+    }
+
+    /// Leaves the directory empty if nothing in it is worth continuing: it has no records yet, or those of a small
+    /// backup that is `damaged`.
+    pub(super) fn abandon(self, is_damaged: bool) -> anyhow::Result<()> {
+        let is_small_backup = match self.source.as_ref().filter(|source| source.is_backup()).zip(self.manifest()) {
+            Some((backup, (name, _))) => backup.repository.read_snapshot(name)?.bytes() < LARGE_BYTES,
+            None => self.state.held.is_none(),
+        };
+        if std::fs::read(self.home.restoring())?.is_empty() || (is_damaged && is_small_backup) {
+            target::clear(&self.home)?;
+            target::release(&self.home)?;
+        }
+        Ok(())
     }
 }
 

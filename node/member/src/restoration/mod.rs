@@ -1,24 +1,29 @@
-//! Brings a directory up to the newest state of a continuous copy: small files, a base, and the change log after it.
+//! Brings a directory up to the newest state of a node's backups and copies: small files, a base, and its change log.
 //!
-//! `tessera restore`, its drill and the standby all use [`Restoration`]. From its first base on, the directory holds a
-//! consistent state that can be finished without the copy, wherever the process was killed. Replaying a segment twice
-//! changes nothing, so the stored position may be behind the databases, but never ahead.
+//! `survey` finds the sources, and `choice` picks one for the records. `tessera restore`, a copy's drill and the standby
+//! all use [`Restoration`]. From its first base on, the directory holds a consistent state that can be finished
+//! without the copy, wherever the process was killed. Replaying a segment twice changes nothing, so the stored position
+//! may be behind the databases, but never ahead.
 
+pub(crate) mod choice;
 pub mod drill;
 mod finish;
+mod others;
 mod replay;
+mod settings;
 mod snapshot;
 mod sources;
 mod state;
+pub(crate) mod survey;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use indicatif::ProgressBar;
-use tessera_base::home::Home;
-use tessera_site::message;
+use tessera_base::home::{Home, KeyFile, Secrets};
 use tessera_site::text::Message;
 use tessera_storage::rocks::RocksEngine;
 
@@ -27,16 +32,16 @@ pub use self::replay::Gap;
 use self::replay::{Engines, Extent};
 pub use self::sources::{Copies, Reach, Source, fewer_images, other_copies, passed_over, unusable};
 use self::state::{Held, State};
+use self::survey::Survey;
 use crate::backup::download::{Download, Pace};
-use crate::backup::manifest::Manifest;
+use crate::backup::manifest::{self, Manifest};
 use crate::backup::{journal, target};
+use crate::off_site::log;
 
-/// How often a follower lists the snapshots, and how often the position is stored.
+/// How often a follower lists the snapshots, and how often a long replay stores its position.
 const LISTING_INTERVAL: Duration = Duration::from_secs(5);
 /// The log carries the restrictions too, and the journal's listing grows for ever.
 const JOURNAL_INTERVAL: Duration = Duration::from_secs(60);
-/// Two copies that were both current end within this time.
-const SAME_END_MS: u64 = 300_000;
 
 /// How far a restore has come. In a copy without a change log, `lineage` and `segment` are 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,16 +74,25 @@ pub struct Restoration {
     journal_at: Option<Instant>,
     damaged_journal: Vec<String>,
     notes: Vec<Message>,
+    /// The copy that the state came from no longer has all of it.
+    has_source_gone_back: bool,
+    /// What the state's file has, so that an idle follower writes nothing.
+    saved: Option<(String, Position)>,
+    /// It protects the keys as soon as they arrive.
+    key_file: Option<KeyFile>,
+    /// Usable sources with older records. They may have further images.
+    others: Vec<Source>,
+    /// Directories of backups, with their restrictions.
+    journals: Vec<PathBuf>,
+    has_read_copy_journal: bool,
+    known_secrets: Option<Secrets>,
+    had_locked_keys: bool,
+    takes_over: bool,
     _lock: std::fs::File,
 }
 
 fn is_due(last: Option<Instant>, interval: Duration) -> bool {
     last.is_none_or(|it| it.elapsed() >= interval)
-}
-
-/// The same for all copies of one node.
-fn owner(source: &Source) -> [u8; 32] {
-    source.repository.id_of(b"tessera restore 1: owner")
 }
 
 impl Restoration {
@@ -106,6 +120,15 @@ impl Restoration {
             journal_at: None,
             damaged_journal: Vec::new(),
             notes: Vec::new(),
+            has_source_gone_back: false,
+            saved: None,
+            key_file: None,
+            others: Vec::new(),
+            journals: Vec::new(),
+            has_read_copy_journal: false,
+            known_secrets: None,
+            had_locked_keys: false,
+            takes_over: true,
             _lock: lock,
         })
     }
@@ -141,7 +164,7 @@ impl Restoration {
 
     /// Whether the directory holds a state of the node that wrote this copy.
     pub fn is_begun_for(&self, source: &Source) -> bool {
-        self.state.held.is_some() && target::holds(&self.home, &owner(source)).unwrap_or(false)
+        self.state.held.is_some() && target::holds(&self.home, &source.owner()).unwrap_or(false)
     }
 
     pub fn source(&self) -> Option<&Source> {
@@ -164,6 +187,8 @@ impl Restoration {
         }
         self.listed_at = None;
         self.read(source, None, 0)?;
+        self.has_source_gone_back = self.has_source_gone_back || self.has_lost_end(source)?;
+        self.protect_keys()?;
         // The node goes on writing.
         self.is_current = false;
         if is_due(self.journal_at, JOURNAL_INTERVAL) {
@@ -175,22 +200,11 @@ impl Restoration {
 
     /// Reads the copy to its end, and turns to one of the `others` if that is newer or reaches beyond a gap.
     pub fn complete(&mut self, source: &Source, others: &[Source]) -> anyhow::Result<()> {
-        (self.is_following, self.listed_at, self.notes) = (false, None, Vec::new());
-        let mut all = Vec::from_iter([source].into_iter().chain(others).filter(|it| owner(it) == owner(source)));
-        all.sort_by_key(|it| !self.holds(it));
-        // A standby whose own copy is unreachable must not fall back to less than it has.
-        let kept = self.position().filter(|_| target::is_standby(&self.home) && !self.holds(all[0]));
-        let first = self.read(all[0], None, kept.map_or(0, |it| it.time_ms)).and_then(|()| self.read_journal(all[0]));
-        for other in &all[1..] {
-            if let Err(error) = self.consider(other) {
-                self.notes.push(unusable(&other.name, &error));
-            }
-        }
-        match first {
-            Err(error) if self.is_current && !self.holds(all[0]) => self.notes.push(unusable(&all[0].name, &error)),
-            first => first?,
-        }
-        Ok(())
+        self.notes.clear();
+        let survey = Survey::of_sources(source, others);
+        self.notes.extend(survey.failures());
+        self.take_newest(&survey)?;
+        self.merge(survey, choice::Choice::Newest)
     }
 
     /// Restores the state of one snapshot, and the newest restrictions.
@@ -203,43 +217,40 @@ impl Restoration {
         self.state.held.as_ref().is_some_and(|held| held.copy == source.name)
     }
 
-    /// Segments are never mixed: another copy may belong to another history of the node.
-    fn consider(&mut self, other: &Source) -> anyhow::Result<()> {
-        let (reach, before, was_current) = (other.reach()?, self.state.held.clone(), self.is_current);
-        let until_ms = before.as_ref().map_or(0, Held::until_ms);
-        let gap = self.position().and_then(|it| it.gap);
-        if reach.changed_ms > until_ms || (gap.is_some() && reach.until_ms > until_ms) {
-            let read = self.read(other, None, until_ms + 1);
-            match (before, self.state.held.as_mut().filter(|held| held.copy == other.name)) {
-                (Some(before), Some(held)) => {
-                    self.notes.push(message!(
-                        "The copy {} reaches further than {}, and was used.",
-                        held.copy,
-                        before.copy
-                    ));
-                    if gap.is_none() && until_ms + SAME_END_MS < reach.until_ms {
-                        self.notes.push(passed_over(&before.copy, until_ms));
-                    }
-                    let (taken_ms, bytes) = (before.manifest.created_ms, sources::image_bytes(&before.manifest));
-                    self.notes.extend(fewer_images(&held.manifest, &before.copy, taken_ms, bytes));
-                    gap.into_iter().for_each(|gap| held.inherit(gap));
-                }
-                (_, None) => self.is_current = was_current && read.is_ok(),
-                (None, Some(_)) => {}
-            }
-            read?;
-        } else if reach.until_ms + SAME_END_MS < until_ms {
-            self.notes.push(passed_over(&other.name, reach.until_ms));
+    pub(crate) fn has_source_gone_back(&self) -> bool {
+        self.has_source_gone_back
+    }
+
+    pub(crate) fn protect_with(&mut self, key_file: KeyFile) -> anyhow::Result<()> {
+        self.key_file = Some(key_file);
+        self.protect_keys()
+    }
+
+    /// Whether `snapshot` is older than the one that came from the same copy. A new copy's are later in time.
+    fn is_step_back(&self, download: &Download, snapshot: &str) -> anyhow::Result<bool> {
+        let Some(held) = &self.state.held else { return Ok(false) };
+        if manifest::serial(snapshot) >= manifest::serial(&held.snapshot) {
+            return Ok(false);
         }
-        self.read_journal(other)
+        let (found, _) = download.request(|repository| sources::read_records(repository, snapshot))?;
+        Ok(found.created_ms <= held.until_ms())
+    }
+
+    /// Whether the copy has lost the last segment that was applied from it.
+    fn has_lost_end(&self, source: &Source) -> anyhow::Result<bool> {
+        let Some((mark, cursor)) = self.state.held.as_ref().and_then(|held| held.log.as_ref()) else {
+            return Ok(false);
+        };
+        let is_beyond_base = cursor.position.number > mark.base.number && cursor.gap.is_none();
+        Ok(is_beyond_base && !log::has_segment(&source.repository, cursor.position)?)
     }
 
     /// Takes the wanted snapshot or the newest, unless its records end before `until_ms_min`, and replays its log.
     fn read(&mut self, source: &Source, wanted: Option<&str>, until_ms_min: u64) -> anyhow::Result<()> {
         self.is_current = false;
-        if !target::holds(&self.home, &owner(source))? {
+        if !target::holds(&self.home, &source.owner())? {
             (self.engines, self.state) = (None, State::default());
-            target::begin(&self.home, &owner(source))?;
+            target::begin(&self.home, &source.owner())?;
         }
         self.state.install(&self.home)?;
         let download = &source.download(&self.pace);
@@ -247,17 +258,26 @@ impl Restoration {
         if wanted.is_none() && self.holds(source) {
             self.replay(download, Extent::Available)?;
         }
-        let newest = sources::newest(download)?;
+        let own = self.manifest().filter(|_| self.holds(source)).map(|(name, _)| name.to_owned());
+        let newest = sources::newest(download, own.as_deref())?;
         let snapshot = wanted.unwrap_or(&newest);
-        let is_held = self.holds(source) && self.manifest().is_some_and(|(name, _)| name == snapshot);
-        if !is_held || extent == Extent::Snapshot || self.is_overtaken(download)? {
+        if own.is_some() {
+            // A restore starts again instead, because the images of its state are only in the copy.
+            let has_images = self.is_following || target::is_standby(&self.home);
+            self.has_source_gone_back = has_images && wanted.is_none() && self.is_step_back(download, snapshot)?;
+        }
+        let is_held = own.as_deref() == Some(snapshot);
+        let stays = own.is_some() && self.has_source_gone_back;
+        if !stays && (!is_held || extent == Extent::Snapshot || self.is_overtaken(download)?) {
             self.adopt(download, (&source.name, snapshot), extent, until_ms_min)?;
         }
         if self.holds(source) {
             self.source = Some(source.clone());
-            self.replay(download, extent)?;
-            self.save()?;
-            self.is_current = snapshot == newest;
+            if !stays {
+                self.replay(download, extent)?;
+            }
+            self.save_progress()?;
+            self.is_current = snapshot == newest && !stays;
         }
         Ok(())
     }
@@ -307,6 +327,16 @@ impl Restoration {
         let damaged = source.download(&self.pace).request(|it| journal::download(it, Some(&self.home)))?;
         if self.holds(source) {
             (self.damaged_journal, self.journal_at) = (damaged, Some(Instant::now()));
+        }
+        self.has_read_copy_journal = true;
+        Ok(())
+    }
+
+    fn save_progress(&mut self) -> anyhow::Result<()> {
+        let now = self.manifest().map(|(name, _)| name.to_owned()).zip(self.position());
+        if !self.is_following || now != self.saved {
+            self.save()?;
+            self.saved = now;
         }
         Ok(())
     }

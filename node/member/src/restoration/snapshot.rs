@@ -5,9 +5,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
+use tessera_base::home::{HomeError, replace};
 
 use super::Restoration;
 use super::replay::{Cursor, Engines, Extent};
+use super::settings::read_file;
+use super::sources::read_records;
 use super::state::{Held, State, staging};
 use crate::backup::download::{Download, is_at};
 use crate::backup::journal::JOURNAL;
@@ -15,10 +18,11 @@ use crate::backup::manifest::Entry;
 use crate::backup::snapshot::{File, Snapshot};
 use crate::backup::source::PACKS;
 use crate::backup::target;
-use crate::off_site;
+use crate::{key_protection, off_site};
 
 /// Packs that a standby is downloading.
 const RETURNING: &str = "archive/pixels/returning";
+const SECRETS: &str = "secrets.json";
 /// After so many files of a new base, the databases in use catch up with the log.
 const FILES_AT_ONCE: usize = 12;
 
@@ -50,7 +54,7 @@ impl Restoration {
         extent: Extent,
         until_ms_min: u64,
     ) -> anyhow::Result<()> {
-        let read = download.request(|it| it.read_restorable(snapshot));
+        let read = download.request(|it| read_records(it, snapshot));
         let (manifest, mark) = read.context("cannot read the snapshot; choose another with --backup")?;
         let log = mark.map(|mark| (mark.clone(), Cursor::after(mark.base)));
         let next = Held { copy: copy.to_owned(), snapshot: snapshot.to_owned(), manifest, log };
@@ -85,7 +89,7 @@ impl Restoration {
         let is_followed = self.state.held.as_ref().is_some_and(|held| continues(held, &next))
             && extent != Extent::Snapshot
             && !self.state.is_finishing;
-        if self.state.held.is_none() {
+        if self.state.held.is_none() && download.repository.directory().is_none() {
             // It fails on read-only media, where nothing is thinned.
             drop(off_site::hold(download.repository, &next.snapshot));
         }
@@ -159,6 +163,21 @@ impl Restoration {
     fn install(&mut self, next: Held, obsolete: Vec<PathBuf>) -> anyhow::Result<()> {
         self.engines.iter().try_for_each(Engines::sync)?;
         self.state = State { held: Some(next), obsolete: Some(obsolete), is_finishing: false };
-        self.state.install(&self.home)
+        self.state.install(&self.home)?;
+        self.protect_keys()
+    }
+
+    /// A waiting standby's keys are in the clear only while they are being put into place.
+    pub(super) fn protect_keys(&self) -> anyhow::Result<()> {
+        let Some((key_file, held)) = self.key_file.as_ref().zip(self.state.held.as_ref()) else { return Ok(()) };
+        if matches!(self.home.load_secrets(), Err(HomeError::KeyFile { .. })) {
+            // The standby was given another key file, or the state came from a backup.
+            let Some(copy) = self.source.as_ref().filter(|source| self.holds(source) && !source.is_backup()) else {
+                return Ok(());
+            };
+            let keys = read_file(copy, &held.manifest, SECRETS)?.unwrap_or_default();
+            replace(&self.home.root().join(SECRETS), &keys, 0o600)?;
+        }
+        key_protection::protect(&self.home, key_file)
     }
 }

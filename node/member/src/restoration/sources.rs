@@ -1,9 +1,9 @@
-//! Finds a node's continuous copies, and how recent each is.
+//! A continuous copy or a directory of backups, and how recent it is. A backup is a snapshot without a change log.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use indicatif::{HumanBytes, ProgressBar};
 use tessera_base::config::{Config, OffSiteConfig};
 use tessera_base::home::{Home, KeyFile};
@@ -14,22 +14,29 @@ use tessera_site::text::Message;
 
 use super::replay::{Cursor, Extent, Gap};
 use crate::backup::download::{Download, Pace};
-use crate::backup::manifest::Manifest;
-use crate::backup::repository::Repository;
+use crate::backup::manifest::{Chunks, Entry, Manifest, Mark};
+use crate::backup::repository::{Damaged, Repository};
 use crate::backup::restore::Backup;
+use crate::backup::snapshot::{File, Snapshot};
 use crate::backup::target;
+use crate::images::{Listing, Origin};
 use crate::off_site::log;
 use crate::off_site::sheet::Sheet;
 
-/// A continuous copy.
+pub(super) const OWNER: &[u8] = b"tessera restore 1: owner";
+
+/// A continuous copy, or a directory of backups.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Source {
-    /// Its name in the node's configuration.
+    /// A copy's name in the node's configuration, or the backups' directory.
     pub name: String,
     pub repository: Arc<Repository>,
     /// Its directory, if the configuration names another place.
     pub moved_to: Option<PathBuf>,
+    pub(super) passphrase_file: Option<PathBuf>,
+    /// Set once the node's keys have shown whose backups these are.
+    pub(super) owner: Option<[u8; 32]>,
 }
 
 /// How far a copy reaches, if its log has no earlier gap.
@@ -43,17 +50,42 @@ pub struct Reach {
 
 impl Source {
     pub fn new(name: impl Into<String>, repository: impl Into<Arc<Repository>>) -> Self {
-        Self { name: name.into(), repository: repository.into(), moved_to: None }
+        Self { name: name.into(), repository: repository.into(), moved_to: None, passphrase_file: None, owner: None }
+    }
+
+    pub(super) fn is_backup(&self) -> bool {
+        self.repository.directory().is_some()
+    }
+
+    /// The same for all sources of one node.
+    pub(super) fn owner(&self) -> [u8; 32] {
+        self.owner.unwrap_or_else(|| self.repository.id_of(OWNER))
+    }
+
+    pub(super) fn listing(&self, snapshot: &str, manifest: &Manifest) -> anyhow::Result<Listing> {
+        if self.is_backup() {
+            return Ok(Listing::of_backup(&self.repository.read_snapshot(snapshot)?));
+        }
+        Ok(Listing::of_copy(manifest))
+    }
+
+    /// Where the node finds this snapshot's packs.
+    pub(super) fn origin(&self, snapshot: &str) -> Origin {
+        match (self.repository.directory(), &self.moved_to) {
+            (Some(directory), _) => Origin::backup(directory, snapshot, self.passphrase_file.as_deref()),
+            (None, Some(directory)) => Origin::copy(&self.name, snapshot).at(directory),
+            (None, None) => Origin::copy(&self.name, snapshot),
+        }
     }
 
     pub(super) fn download(&self, pace: &Pace) -> Download<'_> {
         Download { repository: &self.repository, pace: pace.clone() }
     }
 
-    /// Reads only what follows the newest snapshot, and waits out no outage.
+    /// Reads only what follows the newest intact snapshot, and waits out no outage.
     pub fn reach(&self) -> anyhow::Result<Reach> {
         let download = self.download(&Pace::default());
-        let (manifest, mark) = self.repository.read_restorable(&newest(&download)?)?;
+        let (manifest, mark) = read_records(&self.repository, &newest(&download, None)?)?;
         let Some(mark) = mark else {
             return Ok(Reach { until_ms: manifest.created_ms, changed_ms: manifest.created_ms });
         };
@@ -78,13 +110,41 @@ impl Source {
     }
 }
 
-pub(super) fn newest(download: &Download) -> anyhow::Result<String> {
-    download.request(Repository::snapshots)?.pop().context("the copy is not complete yet, so it cannot be restored")
+/// A snapshot without its packs, and its place in the change log if there is one.
+pub(super) fn read_records(repository: &Repository, snapshot: &str) -> anyhow::Result<(Manifest, Option<Mark>)> {
+    if repository.directory().is_none() {
+        return repository.read_restorable(snapshot);
+    }
+    let Snapshot { node_name, created_ms, files } = repository.read_snapshot(snapshot)?;
+    let describe = |file: File| {
+        let bytes = file.bytes();
+        let File { path, mode, modified_ns, chunks, .. } = file;
+        let chunks = Chunks::Inline(chunks);
+        (path, Entry { bytes, mode, modified_ns, fingerprint: [0; 16], is_evicted: false, chunks })
+    };
+    let files = files.into_iter().filter(|file| !file.is_pack()).map(describe).collect();
+    Ok((Manifest { node_name, created_ms, files, ..Manifest::default() }, None))
+}
+
+/// The newest snapshot that can be read. One that is `known` is not read again.
+pub(super) fn newest(download: &Download, known: Option<&str>) -> anyhow::Result<String> {
+    let mut damage = None;
+    for name in download.request(Repository::snapshots)?.into_iter().rev() {
+        if known == Some(name.as_str()) {
+            return Ok(name);
+        }
+        match download.request(|repository| read_records(repository, &name)) {
+            Err(error) if error.is::<Damaged>() => drop(damage.get_or_insert(error)),
+            read => return read.map(|_| name),
+        }
+    }
+    Err(damage.unwrap_or_else(|| anyhow::Error::msg(message!("it has no complete snapshot yet"))))
 }
 
 /// The last snapshot of a lineage also stands for the changes after it.
 pub(super) fn extent_of(download: &Download, snapshot: &str) -> anyhow::Result<Extent> {
-    let is_last = download.request(|it| log::is_last_of_lineage(it, snapshot))?;
+    let is_last =
+        download.repository.directory().is_some() || download.request(|it| log::is_last_of_lineage(it, snapshot))?;
     Ok(if is_last { Extent::Whole } else { Extent::Snapshot })
 }
 
@@ -174,25 +234,35 @@ impl Copies {
             return Ok(Self::default());
         }
         let secrets = home.load_secrets()?;
-        let open = |copy: &OffSiteConfig| -> anyhow::Result<Source> {
-            ensure!(copy.partner.is_none(), "it is at a partner hospital; restore it with --sheet and --approval");
-            let ca_file = copy.ca_file.as_ref().map(|it| home.root().join(it));
-            Ok(Source::new(&copy.name, Sheet::of(home, &secrets.site, copy)?.open(ca_file.as_deref(), None)?))
-        };
-        // A copy inside the backup directory moves with it.
-        let moved = |copy: &OffSiteConfig| {
-            let inner = copy.directory.as_ref()?.strip_prefix(&config.backup.as_ref()?.to).ok()?;
-            let mut copy = copy.clone();
-            copy.directory = Some(std::path::absolute(backups?.join(inner)).ok()?);
-            Some(Source { moved_to: copy.directory.clone(), ..open(&copy).ok()? })
-        };
         let mut copies = Self { key_file: secrets.key_file.clone(), ..Self::default() };
         for copy in &config.off_site {
-            match open(copy).or_else(|error| moved(copy).ok_or(error)) {
+            match open_copy(home, &secrets.site, config, copy, backups) {
                 Ok(source) => copies.reachable.push(source),
                 Err(error) => copies.failures.push(unusable(&copy.name, &error)),
             }
         }
         Ok(copies)
     }
+}
+
+/// `home` has the files that the configuration names. A copy inside the backup directory moves with the `backups`.
+pub(super) fn open_copy(
+    home: &Home,
+    site_key: &[u8; 32],
+    config: &Config,
+    copy: &OffSiteConfig,
+    backups: Option<&Path>,
+) -> anyhow::Result<Source> {
+    let open = |copy: &OffSiteConfig| -> anyhow::Result<Source> {
+        ensure!(copy.partner.is_none(), "it is at a partner hospital; restore it with --sheet and --approval");
+        let ca_file = copy.ca_file.as_ref().map(|file| home.root().join(file));
+        Ok(Source::new(&copy.name, Sheet::of(home, site_key, copy)?.open(ca_file.as_deref(), None)?))
+    };
+    let moved = || {
+        let inner = copy.directory.as_ref()?.strip_prefix(&config.backup.as_ref()?.to).ok()?;
+        let mut copy = copy.clone();
+        copy.directory = Some(std::path::absolute(backups?.join(inner)).ok()?);
+        Some(Source { moved_to: copy.directory.clone(), ..open(&copy).ok()? })
+    };
+    open(copy).or_else(|error| moved().ok_or(error))
 }

@@ -31,6 +31,11 @@ impl Held {
         self.log.as_ref().map(|(_, cursor)| *cursor)
     }
 
+    /// Backups go by their directory, and no copy's name has a slash.
+    pub fn is_backup(&self) -> bool {
+        self.copy.starts_with('/')
+    }
+
     /// Every record from before this time is there.
     pub fn until_ms(&self) -> u64 {
         self.log.as_ref().map_or(self.manifest.created_ms, |(mark, cursor)| cursor.until_ms(mark))

@@ -7,12 +7,16 @@ use anyhow::{Context, ensure};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tessera_api::standby::StandbyStatus;
-use tessera_base::home::{Home, remove_if_there, replace};
+use tessera_base::home::{Home, KeyFile, remove_if_there, replace};
+use tessera_base::internal::{seal, unseal};
 use tessera_site::message;
 use tessera_site::text::Message;
+use zeroize::Zeroizing;
 
+use super::last_written::STATUS_INTERVAL;
 use crate::backup::repository::{create_directory, is_empty_but_for};
 use crate::backup::target;
+use crate::key_protection;
 use crate::off_site::sheet::{Location, Sheet};
 use crate::restoration::Source;
 
@@ -37,13 +41,17 @@ pub struct Settings {
     /// Whether those were given in place of the printed ones.
     pub is_relocated: bool,
     pub ca_file: Option<PathBuf>,
-    /// It protects the keys from the promotion on.
+    /// It protects the node's keys, and these settings, whose sheet opens the copy.
     pub key_file: Option<PathBuf>,
 }
 
 impl Settings {
     pub fn new(name: String, sheet: Sheet) -> Self {
         Self { name, sheet, is_relocated: false, ca_file: None, key_file: None }
+    }
+
+    pub(super) fn open_key_file(&self, home: &Home) -> anyhow::Result<Option<KeyFile>> {
+        self.key_file.as_deref().map(|path| key_protection::open(home, path)).transpose()
     }
 
     /// Blocks for the copy.
@@ -84,7 +92,16 @@ impl Folder {
     }
 
     pub fn settings(&self) -> anyhow::Result<Settings> {
-        self.read(SETTINGS)
+        let path = self.path(SETTINGS);
+        let mut json = Zeroizing::new(fs::read(&path).with_context(|| path.display().to_string())?);
+        unseal(&mut json)?;
+        serde_json::from_slice(&json).with_context(|| path.display().to_string())
+    }
+
+    pub(super) fn write_settings(&self, settings: &Settings) -> anyhow::Result<()> {
+        let Some(key_file) = settings.open_key_file(&self.home)? else { return self.write(SETTINGS, settings) };
+        let json = Zeroizing::new(serde_json::to_vec(settings)?);
+        Ok(replace(&self.path(SETTINGS), &seal(&key_file, &json), 0o600)?)
     }
 
     /// The settings that take the place of the primary's on this machine.
@@ -125,7 +142,7 @@ impl Folder {
         if !self.overrides().exists() {
             replace(&self.overrides(), include_bytes!("overrides.toml"), 0o600)?;
         }
-        self.write(SETTINGS, settings)
+        self.write_settings(settings)
     }
 
     /// What the standby's process last wrote, with lags that include the age of that.
@@ -133,11 +150,13 @@ impl Folder {
         let mut status: StandbyStatus = self.read(STATUS).ok()?;
         let age = self.path(STATUS).metadata().ok()?.modified().ok()?.elapsed().unwrap_or_default().as_secs();
         status.silent_seconds = age;
-        status.records_behind_seconds.iter_mut().chain(&mut status.images_behind_seconds).for_each(|it| *it += age);
+        // A working process writes at once when a lag grows.
+        let overdue = if age > 2 * STATUS_INTERVAL.as_secs() { age } else { 0 };
+        status.records_behind_seconds.iter_mut().chain(&mut status.images_behind_seconds).for_each(|it| *it += overdue);
         Some(status)
     }
 
-    /// Without a sync, because it is written all the time.
+    /// Without a sync, because it is written often.
     pub(super) fn publish(&self, status: &StandbyStatus) -> anyhow::Result<()> {
         let draft = self.path(STATUS).with_extension("new");
         fs::write(&draft, serde_json::to_vec(status)?)?;

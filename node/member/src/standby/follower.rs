@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use tessera_api::standby::{StandbyDrill, StandbyStatus};
 use tessera_base::home::{Home, remove_if_there};
-use tessera_base::time::{now_ms, rfc3339};
+use tessera_base::time::{beijing, now_ms, rfc3339};
 use tessera_base::{locked, say};
 use tessera_site::finding::Finding;
 use tessera_site::message;
@@ -16,18 +16,23 @@ use tokio::task::JoinSet;
 
 use super::drill;
 use super::folder::{DRILL_REQUEST, DRILL_RESULT, Folder, Settings};
+use super::last_written::LastWritten;
 use super::mailbox::{DRILL, Mailbox, REPORT, Report};
 use crate::backup::manifest::Manifest;
 use crate::backup::target;
-use crate::images;
+use crate::images::{self, leftovers};
+use crate::key_protection;
+use crate::off_site::log::HEARTBEAT_MS;
 use crate::restoration::{Position, Restoration, Source};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 const RETRY_PAUSE: Duration = Duration::from_secs(3);
-pub(super) const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 pub(super) const RECORDS_LAG_MAX_S: u64 = 120;
 const IMAGES_LAG_MAX_S: u64 = 600;
+/// A primary that reaches the copy is heard within this time.
+const HEARTBEAT_TIME: Duration = Duration::from_millis(HEARTBEAT_MS + 10_000);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Task {
@@ -60,6 +65,10 @@ struct State {
     /// The standby has every record, or image, that the copy had then.
     records_at: Option<Instant>,
     images_at: Option<Instant>,
+    /// When the newest segment arrived, if this process was waiting for it.
+    heard_at: Option<Instant>,
+    has_copy_gone_back: bool,
+    is_protected: bool,
     failures: BTreeMap<Task, Message>,
     checked: Vec<Finding>,
     /// From a drill's checkpoint until its result.
@@ -68,11 +77,26 @@ struct State {
     drill: Option<StandbyDrill>,
 }
 
+impl State {
+    /// For how long nothing has come from the primary, if it has missed a heartbeat.
+    fn primary_silence(&self) -> Option<Duration> {
+        // Only a segment that was already there is dated by comparing the two machines' clocks.
+        let by_clocks = Duration::from_millis(now_ms().saturating_sub(self.position?.time_ms));
+        Some(self.heard_at.map_or(by_clocks, |at| at.elapsed())).filter(|silence| *silence > HEARTBEAT_TIME)
+    }
+
+    /// How far what was current in the copy `at` that moment is behind the primary.
+    fn lag_seconds(&self, at: Option<Instant>) -> Option<u64> {
+        Some(at?.elapsed().max(self.primary_silence().unwrap_or_default()).as_secs())
+    }
+}
+
 pub struct Follower {
     folder: Folder,
     settings: Settings,
     stop: Arc<AtomicBool>,
     state: Mutex<State>,
+    reported: Mutex<LastWritten>,
 }
 
 impl Follower {
@@ -81,9 +105,16 @@ impl Follower {
         let (folder, stop) = (Folder::of(home), Arc::new(AtomicBool::new(false)));
         let (settings, mut restoration) = (folder.settings()?, Restoration::open(home)?.stop_with(stop.clone()));
         target::remove(folder.checkpoint().root())?;
+        if let Some(key_file) = settings.open_key_file(home)? {
+            folder.write_settings(&settings)?;
+            restoration.protect_with(key_file)?;
+        }
+        let is_protected = settings.key_file.is_some();
         let (drills, drill) = folder.read(DRILL_RESULT).unwrap_or_default();
-        let state = Mutex::new(State { drills, drill, position: restoration.position(), ..State::default() });
-        let (this, mut threads) = (Arc::new(Self { folder, settings, stop, state }), JoinSet::new());
+        let state =
+            Mutex::new(State { drills, drill, is_protected, position: restoration.position(), ..State::default() });
+        let (this, mut threads) =
+            (Arc::new(Self { folder, settings, stop, state, reported: Mutex::default() }), JoinSet::new());
         let [records, images, reports, checks, status] = [(); 5].map(|()| this.clone());
         threads.spawn_blocking(move || records.follow_log(&mut restoration));
         threads.spawn_blocking(move || images.repeat_on_copy(Task::Images, POLL_INTERVAL, Self::mirror));
@@ -102,10 +133,7 @@ impl Follower {
                 CHECK_INTERVAL
             });
         });
-        // A status that cannot be written shows by its age.
-        threads.spawn_blocking(move || {
-            status.repeat(|| status.folder.publish(&status.report().status).map_or(RETRY_PAUSE, |()| POLL_INTERVAL));
-        });
+        threads.spawn_blocking(move || status.publish_status());
         Ok((this, threads))
     }
 
@@ -153,14 +181,48 @@ impl Follower {
         self.repeat(|| if self.attempt(task, &mut source, |it| work(self, it)) { interval } else { RETRY_PAUSE });
     }
 
+    /// A status that cannot be written shows by its age.
+    fn publish_status(&self) {
+        let mut written = LastWritten::default();
+        self.repeat(|| {
+            let status = self.report().status;
+            written.write_if_due(&status, || self.folder.publish(&status)).map_or(RETRY_PAUSE, |()| POLL_INTERVAL)
+        });
+    }
+
+    /// Gives the standby a key file at the primary's path, unless it has its own.
+    fn inherit_key_file(&self, restoration: &mut Restoration) -> anyhow::Result<()> {
+        let home = &self.folder.home;
+        let Some(path) = key_protection::wanted(home).filter(|_| !locked(&self.state).is_protected) else {
+            return Ok(());
+        };
+        // A finding names the remedy.
+        let Ok(successor) = key_protection::successor(home, Some(path)) else { return Ok(()) };
+        let mut settings = self.folder.settings()?;
+        settings.key_file = Some(successor.key_file.path().to_owned());
+        self.folder.write_settings(&settings)?;
+        restoration.protect_with(successor.key_file)?;
+        locked(&self.state).is_protected = true;
+        Ok(())
+    }
+
     fn follow_log(&self, restoration: &mut Restoration) {
         let mut source = None;
         self.repeat(|| {
             let began = Instant::now();
-            let has_read = self.attempt(Task::Records, &mut source, |it| restoration.advance(it));
+            let has_read = self.attempt(Task::Records, &mut source, |copy| {
+                restoration.advance(copy)?;
+                self.inherit_key_file(restoration)
+            });
             let mut state = locked(&self.state);
+            let time_ms = |position: Option<Position>| position.map(|position| position.time_ms);
+            if time_ms(state.position) != time_ms(restoration.position()) {
+                let was_waiting = state.records_at.is_some_and(|at| at.elapsed() < HEARTBEAT_TIME);
+                state.heard_at = was_waiting.then_some(began);
+            }
             state.position = restoration.position();
-            if has_read && state.position.is_some_and(|it| it.gap.is_none()) {
+            state.has_copy_gone_back = restoration.has_source_gone_back();
+            if has_read && !state.has_copy_gone_back && state.position.is_some_and(|it| it.gap.is_none()) {
                 state.records_at = Some(began);
             }
             if let Some((name, manifest)) = restoration.manifest()
@@ -182,6 +244,9 @@ impl Follower {
     fn mirror(&self, source: &Source) -> anyhow::Result<()> {
         let state = locked(&self.state);
         let (Some((_, manifest)), current_at) = (state.snapshot.clone(), state.records_at) else { return Ok(()) };
+        if state.has_copy_gone_back {
+            return Ok(());
+        }
         drop(state);
         images::mirror(&source.repository, &manifest, &self.folder.home, &|| self.is_stopped())?;
         locked(&self.state).images_at = current_at;
@@ -191,7 +256,8 @@ impl Follower {
     fn exchange(&self, source: &Source) -> anyhow::Result<()> {
         let mailbox = Mailbox { repository: &source.repository, standby: &self.settings.name };
         // First, because a full disk refuses the request below.
-        mailbox.put(REPORT, &self.report())?;
+        let report = self.report();
+        locked(&self.reported).write_if_due(&report.status, || mailbox.put(REPORT, &report))?;
         if mailbox.get::<()>(DRILL)?.is_some() {
             self.folder.request_drill()?;
             mailbox.delete(DRILL)?;
@@ -204,8 +270,8 @@ impl Follower {
         (status.name, status.copy) = (self.settings.name.clone(), self.settings.sheet.name.clone());
         status.segment = state.position.map_or(0, |it| it.segment);
         status.records_until = state.position.map(|it| rfc3339(it.time_ms));
-        status.records_behind_seconds = state.records_at.map(|it| it.elapsed().as_secs());
-        status.images_behind_seconds = state.images_at.map(|it| it.elapsed().as_secs());
+        status.records_behind_seconds = state.lag_seconds(state.records_at);
+        status.images_behind_seconds = state.lag_seconds(state.images_at);
         status.findings = self.own_findings(&state).into_iter().chain(state.checked.clone()).map(Into::into).collect();
         (status.is_drilling, status.drill) = (self.folder.is_drilling(), state.drill.clone());
         let (version, until_ms) = (env!("CARGO_PKG_VERSION").into(), state.position.map_or(0, |it| it.time_ms));
@@ -213,25 +279,51 @@ impl Follower {
     }
 
     fn own_findings(&self, state: &State) -> Vec<Finding> {
-        let mut all = Vec::from_iter(state.failures.iter().map(|(task, why)| task.finding(why)));
-        let is_late = |at: Option<Instant>, limit| at.is_none_or(|it| it.elapsed().as_secs() > limit);
-        let behind = match state.position {
-            None => Some(message!("the standby cannot be promoted until it has downloaded the databases")),
-            Some(_) if is_late(state.records_at, RECORDS_LAG_MAX_S) => {
-                Some(message!("the standby's records are behind"))
-            }
-            Some(_) if is_late(state.images_at, IMAGES_LAG_MAX_S) => Some(message!("the standby's images are behind")),
-            Some(_) => None,
-        };
-        all.extend(behind.map(lagging));
+        let mut all = Vec::from_iter(self.following_finding(state));
         all.extend(state.position.and_then(|it| it.gap).map(|gap| {
             Finding::error("standby.gap", gap.message()).remedy("run `tessera off-site check` on the primary")
         }));
-        if self.settings.key_file.is_none() && state.snapshot.as_ref().is_some_and(|it| it.1.had_key_file) {
+        if !state.is_protected && state.snapshot.as_ref().is_some_and(|it| it.1.had_key_file) {
             let finding = Finding::warning("standby.key_file", "the primary has a key file, and the standby has none");
             all.push(finding.remedy("repeat `tessera standby init` with --key-file, and restart the standby"));
         }
+        all.extend(leftovers::kept(&self.folder.home).iter().map(|folder| {
+            let says =
+                message!("the primary has lost images without deleting them, and {} keeps them", folder.display());
+            let remedy =
+                "copy that folder to the primary, run `tessera standby import --from` with it there, and delete it";
+            Finding::warning("standby.kept", says).remedy(remedy)
+        }));
         all
+    }
+
+    /// The one cause that keeps the standby from being current.
+    fn following_finding(&self, state: &State) -> Option<Finding> {
+        if let Some(position) = state.position.filter(|_| state.has_copy_gone_back) {
+            let says = message!(
+                "the copy has gone back to an earlier state; the standby keeps its own records and images, up to {}",
+                beijing(position.time_ms)
+            );
+            let remedy = "if the primary is dead, promote this standby: a restore from the copy would lose the newer \
+                          data. Otherwise restart the primary";
+            return Some(Finding::error("standby.went_back", says).remedy(remedy));
+        }
+        if let Some((task, why)) = state.failures.first_key_value() {
+            return Some(task.finding(why));
+        }
+        if state.position.is_none() {
+            return Some(lagging(message!("the standby cannot be promoted until it has downloaded the databases")));
+        }
+        let is_late = |at: Option<Instant>, limit| at.is_none_or(|at| at.elapsed().as_secs() > limit);
+        if is_late(state.records_at, RECORDS_LAG_MAX_S) {
+            return Some(lagging(message!("the standby's records are behind")));
+        }
+        if let Some(silence) = state.primary_silence().filter(|silence| silence.as_secs() > RECORDS_LAG_MAX_S) {
+            let says = message!("the primary has written nothing to the copy for {} s", silence.as_secs());
+            let remedy = "check that the primary runs, and that it reaches the copy";
+            return Some(Finding::warning("standby.behind", says).remedy(remedy));
+        }
+        is_late(state.images_at, IMAGES_LAG_MAX_S).then(|| lagging(message!("the standby's images are behind")))
     }
 
     /// Whether a checkpoint waits for its drill.
@@ -257,4 +349,22 @@ impl Follower {
 
 pub(super) fn lagging(what: Message) -> Finding {
     Finding::warning("standby.behind", what).remedy("if this lasts, check the link between the standby and the copy")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lag_counts_from_the_primarys_last_heartbeat() {
+        // The age of the newest segment by the clocks, for how long this process has had it, and the lag.
+        for (age_s, heard_s, lag_s) in [(30, None, 0), (150, None, 150), (150, Some(1), 0), (0, Some(150), 150)] {
+            let time_ms = now_ms() - age_s * 1000;
+            let position = Some(Position { lineage: 1, segment: 1, time_ms, is_closed: false, gap: None });
+            let heard_at = heard_s.and_then(|seconds| Instant::now().checked_sub(Duration::from_secs(seconds)));
+            let state = State { position, heard_at, ..State::default() };
+            let lag = state.lag_seconds(Some(Instant::now())).expect("a lag");
+            assert!((lag_s..lag_s + 20).contains(&lag), "{age_s} {heard_s:?}: {lag}");
+        }
+    }
 }

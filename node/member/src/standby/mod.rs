@@ -6,6 +6,8 @@
 pub mod drill;
 mod folder;
 mod follower;
+mod last_written;
+pub(crate) mod life;
 mod mailbox;
 pub mod promotion;
 mod watch;

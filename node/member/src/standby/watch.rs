@@ -15,7 +15,8 @@ use tessera_site::finding::Finding;
 use tessera_site::message;
 
 use super::folder::{FORMER, Folder};
-use super::follower::{RECORDS_LAG_MAX_S, REPORT_INTERVAL, lagging};
+use super::follower::{RECORDS_LAG_MAX_S, lagging};
+use super::last_written::STATUS_INTERVAL;
 use super::mailbox::{self, ANSWER, CHALLENGE, DRILL, Mailbox, REPORT, Report};
 use crate::backup::repository::Repository;
 use crate::member::Member;
@@ -43,7 +44,7 @@ impl Seen {
         // A standby that reads a stale mount believes that it is current.
         let unnoticed = Some(self.shipped_ahead_s).filter(|it| *it > RECORDS_LAG_MAX_S).unwrap_or(0);
         let is_misled = unnoticed > 0 && status.records_behind_seconds.is_some_and(|it| it <= RECORDS_LAG_MAX_S);
-        let overdue = if silence > 2 * REPORT_INTERVAL + POLL_INTERVAL { seconds } else { 0 };
+        let overdue = if silence > 2 * STATUS_INTERVAL { seconds } else { 0 };
         for (lag, of_copy) in
             [&mut status.records_behind_seconds, &mut status.images_behind_seconds].into_iter().zip(copy_lags)
         {
@@ -147,7 +148,15 @@ impl Watch {
 
     /// They are warnings here, because the primary's work goes on.
     pub fn findings(standbys: &[StandbyStatus]) -> Vec<Finding> {
-        let codes = ["standby.silent", "standby.behind", "standby.failing", "standby.gap", "standby.drill"];
+        let codes = [
+            "standby.silent",
+            "standby.behind",
+            "standby.failing",
+            "standby.gap",
+            "standby.drill",
+            "standby.went_back",
+            "standby.kept",
+        ];
         let all = standbys.iter().flat_map(|standby| standby.findings.iter().map(move |it| (&standby.name, it)));
         let findings = all.map(|(name, it)| {
             let code = codes.into_iter().find(|code| *code == it.code).unwrap_or(super::UNREADY);
@@ -207,7 +216,7 @@ mod tests {
         for (is_dated, silence, shipped_ahead_s, lag, code) in [
             (true, 4, 60, Some(3), None),
             (false, 4, 0, None, None),
-            (true, 30, 0, Some(31), None),
+            (true, 60, 0, Some(61), None),
             (true, 500, 0, Some(501), Some("standby.silent")),
             (false, 500, 0, None, Some("standby.silent")),
             (true, 4, 900, Some(902), Some("standby.behind")),

@@ -26,6 +26,7 @@ use crate::databases::open_archive;
 use crate::founding::installed;
 use crate::member::claim::{Claim, KeyState};
 pub use crate::member::claim::{holds_fence, is_pending, mark_backup};
+use crate::member::pending_recovery::PendingRecovery;
 use crate::member::{epochs, open_ledger, rotation_file, seat};
 use crate::off_site::fence::Fence;
 use crate::{off_site, restrictions};
@@ -91,7 +92,9 @@ pub fn mark(home: &Home, copy: Option<&Repository>, keys: Keys) -> anyhow::Resul
         )),
         _ => {}
     }
-    if matches!(kind, Kind::EssentialCore { .. }) {
+    if kind == (Kind::EssentialCore { is_only: true }) {
+        lines.push(recover_by_itself(home)?);
+    } else if matches!(kind, Kind::EssentialCore { .. }) {
         lines.push(message!(
             "The core cannot certify without this node. Start it and run `tessera recovery survey`. Then stop it, run \
              `tessera recovery statement --restored --reason takeover --out /tmp/statement`, `tessera recovery decide \
@@ -100,6 +103,25 @@ pub fn mark(home: &Home, copy: Option<&Repository>, keys: Keys) -> anyhow::Resul
         ));
     }
     Ok(lines)
+}
+
+fn recover_by_itself(home: &Home) -> anyhow::Result<Message> {
+    PendingRecovery::default().write(home)?;
+    Ok(message!(
+        "This is the only core node. It recovers the core by itself once every other node has answered; \
+         `tessera status` names those that it waits for."
+    ))
+}
+
+/// Ends the restore of a core node's backup. The databases must be closed. Returns what to tell the operator.
+pub(crate) fn regain_seat(home: &Home) -> anyhow::Result<Vec<Message>> {
+    if Kind::of(home)? == (Kind::EssentialCore { is_only: true }) {
+        return Ok(vec![recover_by_itself(home)?]);
+    }
+    Ok(vec![
+        message!("This core node starts as a member. If the core still certifies, run `tessera promote` for it."),
+        message!("Otherwise recover the core, beginning with `tessera recovery survey` on each restored core node."),
+    ])
 }
 
 fn claim(home: &Home, highest: u64, kind: Kind, keys: Keys) -> anyhow::Result<Vec<Message>> {

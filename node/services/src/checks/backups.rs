@@ -1,15 +1,18 @@
-//! Warns when the node has gone too long without a backup or an off-site copy.
+//! Says what could be restored, and warns when the node has gone too long without a backup or a continuous copy.
 
 use tessera_base::config::Config;
 use tessera_base::home::{Home, replace};
 use tessera_base::time::now_ms;
 use tessera_member::backup::schedule;
+use tessera_member::internal::{Restorable, restorable};
 use tessera_member::off_site;
 use tessera_site::finding::Finding;
 use tessera_site::message;
+use tessera_site::text::Message;
 
-use super::{Check, Verdict, found};
+use super::{Check, Report, Verdict, found};
 
+pub(super) const SAME_DISK: &str = "backup.same_disk";
 const DAY_MS: u64 = 86_400_000;
 /// For a new node's first backup, and between two backups.
 const GRACE_MS: u64 = 3 * DAY_MS;
@@ -43,6 +46,26 @@ pub fn findings(config: &Config, home: &Home) -> Vec<Finding> {
     let times = Vec::from_iter(copies.filter_map(|it| off_site::copied_ms(home, it)).chain(backup));
     let interval_ms = config.backup.as_ref().map_or(0, |it| u64::from(it.every_minutes) * 60_000);
     judge(&times, interval_ms, is_new(home), now_ms()).into_iter().collect()
+}
+
+pub fn summary(restorable: Option<&Restorable>) -> Message {
+    restorable
+        .map_or_else(|| message!("nothing could be restored yet: no backup or copy is complete"), Restorable::line)
+}
+
+/// A source that is away or old has a finding of its own, so only the choice of disks is judged here.
+pub(super) fn check_restorable(all: &mut Report, config: &Config, home: &Home) {
+    let best = restorable(home, config);
+    let summary = summary(best.as_ref());
+    match best {
+        Some(best) if !best.is_other_device => {
+            let remedy =
+                "a failure of that disk would lose everything; put the backups or a continuous copy on another";
+            all.findings.push(("restorable", Finding::warning(SAME_DISK, summary).remedy(remedy)));
+        }
+        Some(best) if best.is_reachable => all.add([found("restorable", Verdict::Good, summary)]),
+        _ => all.add([found("unprotected", Verdict::Good, summary)]),
+    }
 }
 
 /// It is no finding, because the copy may have been declined, and an upgrade must not fail a health check.

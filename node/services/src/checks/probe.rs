@@ -1,5 +1,6 @@
 //! Runs a slow check on a thread of its own, and caches the result. A hanging check never takes a second thread.
 
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -14,6 +15,8 @@ const RECHECK_PAUSE: Duration = Duration::from_secs(10);
 
 pub struct Probe {
     name: &'static str,
+    /// The configured folder that it looks at.
+    pub folder: Option<PathBuf>,
     work: Arc<dyn Fn(&mut Report) + Send + Sync>,
     timeout: Duration,
     /// Before the first run, after one without findings, and after one with findings.
@@ -25,7 +28,15 @@ pub struct Probe {
 impl Probe {
     pub fn new(name: &'static str, work: impl Fn(&mut Report) + Send + Sync + 'static) -> Self {
         let (timeout, pauses) = (Duration::from_secs(20), [Duration::ZERO, Duration::from_secs(30), RECHECK_PAUSE]);
-        Self { name, work: Arc::new(work), timeout, pauses, running: Arc::default(), last: Mutex::default() }
+        Self {
+            name,
+            folder: None,
+            work: Arc::new(work),
+            timeout,
+            pauses,
+            running: Arc::default(),
+            last: Mutex::default(),
+        }
     }
 
     /// For a check that dials other nodes in so many rounds. It first lets the node make its own connections.
@@ -36,6 +47,10 @@ impl Probe {
             pauses: [minute, 5 * rounds * minute, rounds * rounds * RECHECK_PAUSE],
             ..self
         }
+    }
+
+    pub fn of_folder(self, folder: PathBuf) -> Self {
+        Self { folder: Some(folder), ..self }
     }
 
     pub fn last(&self) -> Report {

@@ -124,6 +124,7 @@ fn copy_operations() -> Vec<Vec<Operation<Context>>> {
 /// Those that set the node up and keep it running.
 fn upkeep_operations() -> Vec<Vec<Operation<Context>>> {
     vec![
+        <Context as api::internal::RestorableApi>::operations(),
         <Context as api::checks::CheckApi>::operations(),
         <Context as api::clock::ClockApi>::operations(),
         <Context as api::compression::CompressionApi>::operations(),

@@ -9,7 +9,7 @@ use tessera_site::{Caller, message};
 use tessera_storage::pixels::StoreError;
 
 use super::Node;
-use crate::checks::{Report, Verdict, backups, found, index_keys, machine, network};
+use crate::checks::{Outages, Report, Verdict, backups, found, index_keys, machine, network};
 
 impl Node {
     pub(super) fn check_federation(&self, all: &mut Report, status: &StatusDone) {
@@ -63,13 +63,21 @@ impl Node {
         all.warn("character_set", || Ok(flags::coded_warnings(engine, &archive.devices().all(), now_ms())?));
         all.warn("join_incomplete", || Ok(self.site.joining().warnings()?));
         all.warn("restore_unconfirmed", || Ok(self.unconfirmed_restore_warning()));
-        all.check("records", || Ok(self.uncopied_records_finding()));
-        all.warn("restrictions_uncopied", || Ok(self.uncopied_restrictions_warning()?));
         all.warn("restore", || self.operations.coded_restore_warning());
-        all.check("standby", || Ok(tessera_member::standby::Watch::findings(&status.standbys)));
         all.warn("disk.hosting", || Ok(hosting::coded_warnings(member)));
-        all.check("off_site", || off_site::upkeep_findings(member));
-        all.warn("off_site", || Ok(off_site::coded_warnings(member)));
+    }
+
+    pub(super) fn check_copies(&self, all: &mut Report, status: &StatusDone, outages: &Outages) {
+        all.check("records", || Ok(self.uncopied_records_finding()));
+        let is_explained = outages.are_backups_away() && self.site.base.store.filing_failure().is_none();
+        all.warn("restrictions_uncopied", || Ok(self.uncopied_restrictions_warning()?.filter(|_| !is_explained)));
+        // A standby reports through its copy.
+        let is_down = |name: &str| status.off_site.iter().any(|copy| copy.name == name && outages.is_down(copy));
+        let heard = Vec::from_iter(status.standbys.iter().filter(|standby| !is_down(&standby.copy)).cloned());
+        all.check("standby", || Ok(tessera_member::standby::Watch::findings(&heard)));
+        all.check("off_site", || off_site::upkeep_findings(&self.member));
+        let copies = status.off_site.iter().filter(|copy| !outages.covers_copy(copy));
+        all.warn("off_site", || Ok(copies.flat_map(tessera_member::internal::copy_warnings)));
     }
 
     /// Counts only the consultations of the sites that the caller may see.

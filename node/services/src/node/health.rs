@@ -14,6 +14,7 @@ use tessera_base::{locked, say};
 use tessera_member::backup::schedule;
 use tessera_member::databases;
 use tessera_member::founding::installed;
+use tessera_member::internal::key_finding;
 use tessera_site::finding::Finding;
 use tessera_site::text::Message;
 use tessera_site::{Caller, message};
@@ -23,8 +24,8 @@ use tokio_util::sync::CancellationToken;
 use super::{Context, Node, configured_controls};
 use crate::checks::alerts::{self, Alerts};
 use crate::checks::{
-    Probe, Report, StartupCheck, Verdict, backups, certificates, file_probes, found, hl7, machine, network, portal,
-    security,
+    Outages, Probe, Report, StartupCheck, Verdict, backups, certificates, file_probes, found, hl7, machine,
+    merge_probes, network, portal, reverted_configuration, security,
 };
 use crate::webhook::Webhook;
 
@@ -63,9 +64,10 @@ fn network_probe(
 }
 
 /// The quick checks that need no running node.
-fn check_settings(all: &mut Report, config: &Config, home: &Home) {
+fn check_settings(all: &mut Report, config: &Config, home: &Home, outages: &Outages) {
+    all.check("configuration", || Ok(reverted_configuration(home)));
     all.add(hl7::check(config).into_iter().chain(portal::check(config)));
-    all.warn("backup.failed", || Ok(schedule::coded_warning(home)));
+    all.warn("backup.failed", || Ok(schedule::coded_warning(home).filter(|_| !outages.are_backups_away())));
 }
 
 /// The checks that can be made without the node's help. `runs`: its process holds the ports and the databases.
@@ -85,9 +87,13 @@ pub async fn check_from_outside(home: &Home, runs: bool, gateways: &'static [Sta
     let files = tessera_base::trust::Inventory::of(&config, home.root());
     probes.extend(certificates::probes(&config, home.root(), move || files.end_dates()));
     join_all(probes.iter().map(Probe::refresh)).await;
-    probes.iter().for_each(|probe| all.merge(probe.last()));
+    let outages = Outages::of(&config, probes.iter(), &[]);
+    merge_probes(&mut all, probes.iter(), &outages);
     all.add([machine::room(&config, home), machine::clock(home)].into_iter().chain(machine::ports(&config, runs)));
-    check_settings(&mut all, &config, home);
+    check_settings(&mut all, &config, home, &outages);
+    if let Ok(secrets) = home.load_secrets() {
+        all.check("security", || Ok(key_finding(home, secrets.key_file.is_some(), config.is_level_3())));
+    }
     if config.is_level_3() {
         all.add(security::while_stopped(&configured_controls(&config)));
     }
@@ -159,16 +165,21 @@ impl Node {
     /// Every check's result, as far as the caller may see it. Only `doctor` names weakly protected accounts.
     pub(super) fn health_report(&self, caller: &Caller, status: &StatusDone, names_accounts: bool) -> Report {
         let mut all = Report::default();
-        self.health.probes().iter().for_each(|probe| all.merge(probe.last()));
-        check_settings(&mut all, &self.config, &self.home);
+        let probes = self.health.probes().iter().map(Arc::as_ref);
+        let outages = Outages::of(&self.config, probes.clone(), &status.off_site);
+        merge_probes(&mut all, probes, &outages);
+        check_settings(&mut all, &self.config, &self.home, &outages);
+        let of_keys = key_finding(&self.home, self.member.secrets.key_file.is_some(), self.config.is_level_3());
         match self.config.is_level_3().then(|| self.controls(caller)) {
             Some(Ok(mut controls)) => {
                 controls.iter_mut().filter(|_| !names_accounts).for_each(|it| it.names.clear());
-                all.add(security::checks(&controls));
+                let checks = security::checks(&controls).into_iter();
+                all.add(checks.filter(|check| check.verdict != Verdict::Good || of_keys.is_none()));
             }
             Some(Err(error)) => all.fail("security", &Message::of(&error)),
             None => {}
         }
+        all.check("security", || Ok(of_keys));
         let failure = locked(&self.health.webhook_failure).clone();
         let undelivered = failure.map(|why| Finding::warning("webhook", message!("alerts are not delivered ({why})")));
         all.check("webhook", || {
@@ -177,8 +188,10 @@ impl Node {
         let delays = status.queues.iter().filter_map(|queue| queue.delay.clone());
         all.add(delays.map(|delay| found("delivery", Verdict::Attention, delay)));
         self.check_storage(&mut all, status);
+        self.check_copies(&mut all, status, &outages);
         self.check_services(&mut all, caller);
         self.check_federation(&mut all, status);
+        outages.fold_consequences(&mut all, &status.off_site);
         all.findings.retain(|(_, it)| self.may_show(caller, it));
         all.check("consultation", || Ok(self.site.overdue_critical_findings(caller)));
         all.check("consultation", || Ok(self.site.pinned_evidence().findings(caller)?));

@@ -38,7 +38,7 @@ mod retention;
 mod retention_tests;
 mod review;
 mod security;
-mod standby;
+pub(crate) mod standby;
 mod statistics;
 mod status;
 mod storage;

@@ -1,10 +1,13 @@
 //! The operations on the node's disk and its backups.
 
 use tessera_api::Result;
+use tessera_api::internal::{Restorable, RestorableApi};
 use tessera_api::storage::{BackupJob, NewBackupJob, StorageApi, StorageOverview, StudyDamage};
+use tessera_base::time::rfc3339;
 use tessera_member::backup::growth;
 
 use super::Context;
+use crate::checks::backups;
 
 impl StorageApi for Context {
     fn storage_overview(&self) -> Result<StorageOverview> {
@@ -26,5 +29,21 @@ impl StorageApi for Context {
 
     fn start_backup_job(&self, job: NewBackupJob) -> Result<BackupJob> {
         self.node.backup_jobs.start(job.kind, &self.caller.user)
+    }
+}
+
+impl RestorableApi for Context {
+    fn restorable(&self) -> Result<Restorable> {
+        let found = tessera_member::internal::restorable(&self.node.home, &self.node.config);
+        Ok(Restorable {
+            until: found.as_ref().map(|found| rfc3339(found.until_ms)),
+            is_safe: found.as_ref().is_some_and(|found| found.is_reachable && found.is_other_device),
+            summary: backups::summary(found.as_ref()),
+        })
+    }
+
+    fn dismiss_settings_failure(&self) -> Result<()> {
+        self.require_host()?;
+        tessera_base::internal::dismiss_reverted(&self.node.home).map_err(tessera_api::Error::internal)
     }
 }

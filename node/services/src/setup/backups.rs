@@ -7,17 +7,20 @@ use tessera_api::Result;
 use tessera_api::setup::{SettingValue, SettingsChange};
 use tessera_base::config::{BackupConfig, Config};
 use tessera_base::fallback;
-use tessera_base::home::Home;
+use tessera_base::home::{Home, KeyFile};
 use tessera_base::shares::{self, SHORT};
 use tessera_member::backup::repository::{CONTINUOUS, Passphrase, Repository};
 use tessera_member::backup::schedule;
 use tessera_member::backup::source::resolve;
 use tessera_member::off_site;
+use tessera_site::message;
 
 use super::{document, refused};
 
 /// Asks for the copy or declines it. It is no key of the configuration.
 const WANTED: &str = "backup.continuous";
+/// Asks for a key file, which protects the keys from the next start on. It is no key of the configuration either.
+pub const KEY_FILE: &str = "backup.key_file";
 const DIRECTORY: &str = "off_site.directory";
 
 /// Completes the section of a node's first copy. Backups that were set up earlier get one only on request, because it
@@ -46,6 +49,25 @@ pub fn add_copy(before: &Config, change: &mut SettingsChange) -> Result<()> {
     values.insert("off_site.name".into(), SettingValue::Text(CONTINUOUS.into()));
     change.entry.get_or_insert(0);
     Ok(())
+}
+
+/// Creates the key file that the change asks for. Keys that have one keep it: older backups depend on it.
+pub fn take_key_file(home: &Home, change: &mut SettingsChange) -> Result<Option<KeyFile>> {
+    let refusal = |why: &dyn std::fmt::Display| refused("setup.cannot_use_key_file", why).with_field(KEY_FILE);
+    let path = match change.values.0.remove(KEY_FILE) {
+        None => return Ok(None),
+        Some(SettingValue::Text(path)) if Path::new(path.trim()).is_absolute() => path,
+        Some(_) => return Err(refusal(&message!("it must be an absolute path"))),
+    };
+    if matches!(change.values.0.get("backup.to"), Some(SettingValue::Text(to)) if Path::new(path.trim()).starts_with(to.trim()))
+    {
+        return Err(refusal(&message!("it would lie among the backups that it protects")));
+    }
+    if let Some(present) = home.load_secrets().map_err(tessera_api::Error::internal)?.key_file {
+        return Err(refusal(&message!("{} protects the keys already", present.path().display())));
+    }
+    let key_file = tessera_member::internal::open_key_file(home, Path::new(path.trim()));
+    key_file.map(Some).map_err(|error| refusal(&tessera_base::say::coded(&error)))
 }
 
 pub fn try_backup(home: &Home, site_key: &[u8; 32], before: &Config, config: &Config) -> anyhow::Result<()> {
@@ -77,11 +99,15 @@ pub fn set_up_backups(home: &Home, paths: &[(&str, &Path)], with_copy: bool) -> 
     }
     change.values.0.insert(WANTED.into(), SettingValue::Flag(with_copy));
     add_copy(&before, &mut change)?;
+    let key_file = take_key_file(home, &mut change)?;
     let working = tessera_table::decode_text(&std::fs::read(home.config())?)?;
     let (text, config) = document::edit(&working, &change)?;
     try_backup(home, &secrets.site, &before, &config).context("backup.to")?;
     try_copy(home, &secrets.site, &before, &config)?;
     fallback::install(home, &working, &text)?;
+    if key_file.is_some() {
+        tessera_member::internal::request_key_file(home, key_file.as_ref())?;
+    }
     Ok(config)
 }
 

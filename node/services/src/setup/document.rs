@@ -19,7 +19,7 @@ const KEYS: &str = "peer.listen peer.announce peer.proxy peer.relays peer.carrie
     sms.critical_body sms.emergency_body sms.appointment_body \
     sms.ready_body sms.corrected_body sms.recheck_body sms.code_body sms.name_chars_max \
     portal.listen portal.public_url portal.trusted_proxies portal.tls_certificate portal.tls_key \
-    backup.to backup.at backup.keep backup.passphrase_file backup.continuous \
+    backup.to backup.at backup.keep backup.passphrase_file backup.continuous backup.key_file \
     off_site.directory off_site.endpoint off_site.bucket off_site.prefix off_site.region off_site.virtual_hosted \
     off_site.access_key_id off_site.secret_key_file off_site.ca_file";
 /// The beginnings of the keys that a shared node's first site may change. The others could send another site's

@@ -6,6 +6,7 @@ mod checks;
 mod contracts;
 mod document;
 mod federation;
+pub(crate) mod first_site;
 pub(crate) mod privacy;
 mod settings;
 
@@ -36,7 +37,7 @@ fn refused(code: &'static str, cause: impl Display) -> Error {
 
 impl Context {
     /// Refuses the users of a shared node's sites, apart from the first.
-    fn require_host(&self) -> Result<()> {
+    pub(crate) fn require_host(&self) -> Result<()> {
         if self.caller.site == self.site().base.config.default_site().id { Ok(()) } else { self.require_single_site() }
     }
 

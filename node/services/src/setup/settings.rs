@@ -42,7 +42,13 @@ pub fn change(node: &Node, mut change: SettingsChange) -> Result<Vec<Message>> {
         return Err(Error::new(Kind::Conflict, "setup.outdated", "the settings have changed; read them again"));
     }
     backups::add_copy(&stored(node)?, &mut change)?;
-    save(node, change)
+    let key_file = backups::take_key_file(&node.home, &mut change)?;
+    let mut details = save(node, change)?;
+    if let Some(key_file) = key_file {
+        tessera_member::internal::request_key_file(&node.home, Some(&key_file))?;
+        details.push(Message::verbatim(format!("{} = {}", backups::KEY_FILE, key_file.path().display())));
+    }
+    Ok(details)
 }
 
 pub fn change_https(node: &Node, change: HttpsChange) -> Result<Vec<Message>> {

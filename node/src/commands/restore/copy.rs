@@ -4,7 +4,6 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, bail, ensure};
-use indicatif::ProgressBar;
 use tessera_base::config::Config;
 use tessera_base::home::Home;
 use tessera_base::say;
@@ -13,16 +12,17 @@ use tessera_base::time::beijing;
 use tessera_member::backup::journal;
 use tessera_member::backup::manifest::Manifest;
 use tessera_member::backup::repository::{CONTINUOUS, Repository};
-use tessera_member::backup::restore::{Backup, LARGE_BYTES};
+use tessera_member::backup::restore::Backup;
 use tessera_member::backup::source::resolve;
+use tessera_member::internal::newest_intact;
 use tessera_member::off_site;
 use tessera_member::off_site::sheet::{Location, Sheet};
+use tessera_member::restoration::Source;
 use tessera_member::restoration::drill::Drill;
-use tessera_member::restoration::{Copies, Restoration, Source};
 use tessera_site::message;
 use tessera_site::text::Message;
 
-use super::{find, looks_for_newer, report_drill, report_restore, scratch, unfinished, warn};
+use super::{find, flaws, recover, report_drill, restores, scratch, tell_reach, warn};
 use crate::cli;
 use crate::commands::backup::progress;
 use crate::commands::off_site::read_sheet;
@@ -38,10 +38,13 @@ pub(super) fn run(sheet: &Path, options: &cli::Restore) -> anyhow::Result<()> {
         return list(&source.repository, options.all);
     }
     let name = find(&source.repository, options.backup.as_deref())?;
+    let name = if restores(options) && options.backup.is_none() { newest_intact(source)? } else { name };
     let read = source.repository.read_restorable(&name);
     let (manifest, _) = read.context("cannot read the snapshot; choose another with --backup")?;
-    let (node, time) = (&manifest.node_name, beijing(manifest.created_ms));
-    tell!("Snapshot {name} of {node}, taken at {time}: {}", Size(manifest.bytes()));
+    if !restores(options) || options.backup.is_some() {
+        let (node, time) = (&manifest.node_name, beijing(manifest.created_ms));
+        tell!("Snapshot {name} of {node}, taken at {time}: {}", Size(manifest.bytes()));
+    }
     manifest.preserved.iter().for_each(|it| tell!("The snapshot {it} may hold data that this one lacks."));
     let (chosen, home) = (options.backup.is_some().then_some(name.as_str()), &Home::new(&options.dir.dir));
     if options.verify {
@@ -50,7 +53,7 @@ pub(super) fn run(sheet: &Path, options: &cli::Restore) -> anyhow::Result<()> {
     if options.drill {
         return practise(source, chosen, &manifest, options);
     }
-    restore(source, chosen, home, options).map_err(|error| unfinished(home, error))?;
+    recover::run(source, chosen, options)?;
     if options.off_site.secret_key_file.is_none() {
         sheet.record_printed(home)?;
     } else {
@@ -62,9 +65,11 @@ pub(super) fn run(sheet: &Path, options: &cli::Restore) -> anyhow::Result<()> {
 
 fn open(sheet: &mut Sheet, options: &cli::Restore) -> anyhow::Result<Source> {
     let from = options.from.as_ref().map(std::path::absolute).transpose()?;
-    // A backup directory holds its continuous copy in a folder.
-    let from =
-        from.map(|it| if Repository::exists(&it) && it.join(CONTINUOUS).is_dir() { it.join(CONTINUOUS) } else { it });
+    // A backup directory may hold its continuous copy in a folder. Otherwise it only names the backups.
+    let from = from.and_then(|directory| match Repository::exists(&directory) {
+        true => Some(directory.join(CONTINUOUS)).filter(|inner| inner.is_dir()),
+        false => Some(directory),
+    });
     let printed = from.clone().map(|it| std::mem::replace(&mut sheet.location, Location::Directory(it)));
     let repository = sheet.open(options.off_site.ca_file.as_deref(), options.off_site.approval.as_deref())?;
     let mut source = Source::new(&sheet.name, repository);
@@ -97,15 +102,6 @@ fn list(repository: &Repository, shows_all: bool) -> anyhow::Result<()> {
         warn(&message!("Add --all to list {more} more snapshots."));
     }
     Ok(())
-}
-
-fn flaws(manifest: &Manifest) -> Vec<Message> {
-    let packs = manifest.missing.iter().chain(manifest.flaws.keys());
-    packs.map(|pack| message!("image pack {pack} was damaged or absent on the node when it was to be copied")).collect()
-}
-
-fn tell_reach(until_ms: u64) {
-    tell!("The records are complete until {}.", beijing(until_ms));
 }
 
 fn verify(source: &Source, name: &str, manifest: &Manifest) -> anyhow::Result<()> {
@@ -154,76 +150,6 @@ fn practise(source: &Source, chosen: Option<&str>, manifest: &Manifest, options:
     tell_reach(position.time_ms);
     if missing > 0 {
         tell!("The records name {missing} objects that have not reached the copy. See `tessera off-site status`.");
-    }
-    Ok(())
-}
-
-fn restore(source: &Source, chosen: Option<&str>, home: &Home, options: &cli::Restore) -> anyhow::Result<()> {
-    let progress = progress();
-    let mut restoration = Restoration::claim(home)?.patient(progress.clone());
-    if let Some(snapshot) = chosen {
-        restoration.complete_at(source, snapshot)?;
-    } else if !looks_for_newer(options) || !restoration.is_begun_for(source) {
-        restoration.complete(source, &[])?;
-    }
-    if looks_for_newer(options) {
-        // Only the restored configuration names the other copies.
-        let others = Copies::of(home, &source.name).unwrap_or_else(|error| Copies::unknown(&error));
-        progress.suspend(|| others.failures.iter().for_each(warn));
-        restoration.complete(source, &others.reachable)?;
-    }
-    finish(restoration, &progress, home, options)
-}
-
-pub(super) fn suggest_serving_first(options: &cli::Restore) {
-    if !options.copy_first && !options.skip_damaged_images {
-        tell!(
-            "Copying all images takes long. To serve sooner, press Ctrl-C and repeat the command with --serve-first."
-        );
-    }
-}
-
-pub(super) fn finish(
-    mut restoration: Restoration,
-    progress: &ProgressBar,
-    home: &Home,
-    options: &cli::Restore,
-) -> anyhow::Result<()> {
-    let held = restoration.source().cloned().zip(restoration.position()).zip(restoration.manifest());
-    let ((source, position), (_, manifest)) = held.context("the databases have not been downloaded yet")?;
-    let (faults, had_key_file) = (flaws(manifest), manifest.had_key_file);
-    // A disk that the node does not know may be unplugged after the command.
-    let copies_first =
-        options.copy_first || options.skip_damaged_images || (source.moved_to.is_some() && !options.serve_first);
-    if copies_first && manifest.bytes() >= LARGE_BYTES {
-        progress.suspend(|| suggest_serving_first(options));
-    }
-    let mut skipped = if copies_first { restoration.copy_images(options.skip_damaged_images)? } else { Vec::new() };
-    if options.keep_keys {
-        restoration.keep_keys();
-    }
-    let finished = restoration.finish(Some(&source))?;
-    progress.finish_and_clear();
-    faults.iter().chain(&position.gap.map(|it| it.message())).for_each(warn);
-    tell_reach(position.time_ms);
-    if position.is_closed {
-        tell!("The node was shut down then. If it ran again later, enter and send again what it received.");
-    } else {
-        tell!("Enter and send again what the node received after that.");
-    }
-    skipped.extend(finished.skipped);
-    report_restore(home, &skipped, (!copies_first).then_some(&*source.repository))?;
-    finished.notes.iter().for_each(|note| say!("{}", say::localised(note)));
-    if let Some(directory) = &source.moved_to {
-        tell!(
-            "If the copy has moved, set directory = {:?} for {} in {}.",
-            directory,
-            source.name,
-            home.config().display()
-        );
-    }
-    if had_key_file && home.load_secrets()?.key_file.is_none() {
-        tell!("No key file protects the restored keys. Before you start the node, run `tessera protect-keys` again.");
     }
     Ok(())
 }

@@ -2,17 +2,18 @@
 
 mod backup;
 mod copy;
+mod recover;
 
 use std::path::PathBuf;
 use std::time::Instant;
 
 use anyhow::{bail, ensure};
-use tessera_base::config::Config;
-use tessera_base::home::Home;
 use tessera_base::internal::spawn_blocking;
 use tessera_base::say;
-use tessera_base::say::{say, tell};
-use tessera_member::backup::drill::{self, Drilled};
+use tessera_base::say::tell;
+use tessera_base::time::beijing;
+use tessera_member::backup::drill::Drilled;
+use tessera_member::backup::manifest::Manifest;
 use tessera_member::backup::repository::Repository;
 use tessera_site::message;
 use tessera_site::text::Message;
@@ -38,10 +39,6 @@ pub(super) fn find(repository: &Repository, wanted: Option<&str>) -> anyhow::Res
     Ok(name)
 }
 
-fn looks_for_newer(options: &cli::Restore) -> bool {
-    !options.only && options.backup.is_none()
-}
-
 fn scratch(options: &cli::Restore) -> PathBuf {
     options.scratch.clone().unwrap_or_else(std::env::temp_dir)
 }
@@ -50,12 +47,18 @@ fn warn(text: &Message) {
     say::error(&say::localised(text));
 }
 
-fn unfinished(home: &Home, error: anyhow::Error) -> anyhow::Error {
-    match home.restoring().exists() {
-        true => error.context("the restore is not finished; remove the cause and run it again to continue"),
-        false if home.config().exists() => error,
-        false => error.context("nothing was restored"),
-    }
+fn flaws(manifest: &Manifest) -> Vec<Message> {
+    let packs = manifest.missing.iter().chain(manifest.flaws.keys());
+    packs.map(|pack| message!("image pack {pack} was damaged or absent on the node when it was to be copied")).collect()
+}
+
+fn tell_reach(until_ms: u64) {
+    tell!("The records are complete until {}.", beijing(until_ms));
+}
+
+/// Whether the command restores, and does not only list or check.
+fn restores(options: &cli::Restore) -> bool {
+    !(options.list || options.verify || options.drill)
 }
 
 fn report_drill(drilled: &Drilled, began: Instant) -> anyhow::Result<()> {
@@ -74,31 +77,7 @@ fn report_drill(drilled: &Drilled, began: Instant) -> anyhow::Result<()> {
         drilled.ledger_entries
     );
     if drilled.evicted_objects > 0 {
-        tell!("{} evicted objects are in the off-site copies, and were not read.", drilled.evicted_objects);
+        tell!("{} evicted objects are in the continuous copies, and were not read.", drilled.evicted_objects);
     }
-    Ok(())
-}
-
-/// `images_at` is where the images still are, if they were not copied.
-fn report_restore(home: &Home, skipped: &[String], images_at: Option<&Repository>) -> anyhow::Result<()> {
-    let shown = home.root().display();
-    skipped.iter().for_each(|damage| warn(&message!("skipped: {damage}")));
-    if let Some(repository) = images_at {
-        tell!(
-            "The images are still in {}. The node reads them there and copies them back: keep it connected until \
-             `tessera missing-images` shows that none remain.",
-            repository.root().display()
-        );
-    } else if !skipped.is_empty() {
-        tell!("Reading all images to find the affected studies. Send these to the node again:");
-        drill::read_back(home)?.damaged_studies.iter().for_each(|study| say!("  {study}"));
-    }
-    if let Ok(config) = Config::read(&home.config()) {
-        let sites = Vec::from_iter(config.site.iter().map(|it| it.id.as_str())).join(", ");
-        tell!("The backup has these sites: {sites}. Add any later one again, and check its hosting.");
-    }
-    tell!("Restored and verified {shown}. Make sure that no other copy of this node runs, then start it:");
-    say!("  {}", home.start_command());
-    tell!("{}", tessera_member::restrictions::AFTER_RESTORE);
     Ok(())
 }

@@ -34,7 +34,7 @@ pub enum Bench {
         #[arg(long, default_value_t = 1_000_000)]
         rows: u32,
     },
-    /// Measure the off-site copy: its lag at 100 MB/s, a promotion, restores, an idle node and an evicted study
+    /// Measure the continuous copy: its lag at 100 MB/s, a promotion, restores, an idle node and an evicted study
     OffSite {
         /// How much to ingest; it needs three times as much disk space
         #[arg(long, default_value_t = 8000)]

@@ -1,4 +1,5 @@
-//! The county's copy, its standby and its successors, step by step as docs/zh/operate/dead-server.md says.
+//! The county's copy, its standby and its successors, step by step as the manual says (operate/dead-server.md and
+//! operate/recovery-cases.md).
 
 use std::fs;
 use std::time::Instant;
@@ -67,6 +68,12 @@ impl Alliance {
     pub fn await_finding(&self, driver: &Driver, prefix: &str, is_raised: bool) -> Attempt {
         let has = |all: &Value| list(all).iter().any(|it| text(&it["code"]).starts_with(prefix));
         self.await_county(driver, "findings", |all| has(all) == is_raised).map_err(|it| format!("{prefix}: {it}"))
+    }
+
+    /// A failed copy's own finding says it too.
+    pub fn await_uncopied(&self, driver: &Driver, is_raised: bool) -> Attempt {
+        let says = |all: &Value| list(all).iter().any(|warning| text(warning).contains("not in the continuous copy"));
+        self.await_county(driver, "warnings", |all| says(all) == is_raised)
     }
 
     /// The copy works, and a standby has reported.

@@ -40,7 +40,9 @@ pub fn every_command() -> Value {
 }
 
 fn help(command: &str) -> String {
-    tessera(&Vec::from_iter(command.split_whitespace().chain(["-h"]))).success().stdout
+    // Without a command, `-h` lists only an operator's commands.
+    let flag = if command.is_empty() { "--help" } else { "-h" };
+    tessera(&Vec::from_iter(command.split_whitespace().chain([flag]))).success().stdout
 }
 
 /// Each flag of a help text: whether it takes a value, and its possible values, literal default and environment variable.

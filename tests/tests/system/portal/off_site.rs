@@ -62,7 +62,8 @@ fn s3_returns_a_node_whose_disk_is_deleted_during_ingest_with_every_restriction(
         node.kill();
         drop(fs::remove_dir_all(&node.directory));
         node.run(&[&restore[..], options, &["--drill"]].concat()).success().says("Drill passed");
-        node.run(&[&restore[..], options].concat()).success().says("protect-keys");
+        drop(fs::remove_file(&key));
+        node.run(&[&restore[..], options].concat()).success().says("a new one protects the keys");
         node.start();
         let status = await_copy(node);
         assert!(status["objects"].as_u64() >= objects && warns(&status, "tessera restrictions confirm"), "{status:#}");
@@ -76,5 +77,5 @@ fn s3_returns_a_node_whose_disk_is_deleted_during_ingest_with_every_restriction(
         portal.assert_unknown("session", &revoked);
     }
     s3.stop();
-    node.await_status("the outage shows", |status| warns(status, "the off-site copy cloud failed"));
+    node.await_status("the outage shows", |status| warns(status, "the continuous copy cloud failed"));
 }

@@ -1,5 +1,6 @@
 //! Work across all features: restores, deletion, harvesting a PACS and the transfer queue.
 
+pub(crate) mod export_refusals;
 pub mod false_time;
 pub mod handover;
 pub mod harvest;

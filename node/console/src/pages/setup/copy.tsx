@@ -20,6 +20,8 @@ const BACKUP: Setting[] = [
   { key: 'backup.keep', kind: 'number', required: true, suggested: 14 },
   { key: 'backup.passphrase_file', kind: 'secret' },
 ];
+/** Offered with the first backup, because earlier backups would keep the keys unprotected. */
+const KEY_FILE: Setting = { key: 'backup.key_file' };
 const PLACES: Record<Place, Setting[]> = {
   backups: [],
   directory: [{ key: 'off_site.directory', required: true }],
@@ -38,13 +40,14 @@ const PLACES: Record<Place, Setting[]> = {
 export function BackupForm({ storage, isRequested }: { storage: Storage; isRequested?: boolean }) {
   const { t, term } = useText();
   const [place, setPlace] = useState<Place>(storage.backups.is_scheduled && !isRequested ? 'none' : 'backups');
-  if (storage.off_site.length) return <SettingsForm settings={BACKUP} />;
+  const backup = storage.backups.is_scheduled ? BACKUP : [...BACKUP, KEY_FILE];
+  if (storage.off_site.length) return <SettingsForm settings={backup} />;
   const options = Object.keys(PLACES).map(value => ({ value, label: term('setupCopyPlace', value) }));
   return (
     <div className="stack">
       <p>{t('setupCopyHelp', { size: formatBytes(storage.disk.local_image_bytes) })}</p>
       <Radio.Group options={options} value={place} onChange={event => setPlace(event.target.value)} />
-      <SettingsForm settings={[...BACKUP, ...PLACES[place]]} fixed={{ 'backup.continuous': place !== 'none' }} />
+      <SettingsForm settings={[...backup, ...PLACES[place]]} fixed={{ 'backup.continuous': place !== 'none' }} />
     </div>
   );
 }

@@ -1,9 +1,9 @@
 // The set-up checklist. The node tests each step.
-import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query';
 import { Alert, Button, Card, Tag } from 'antd';
 import { type ComponentType, useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
-import { Loaded } from '../../components/feedback';
+import { Failure, Loaded } from '../../components/feedback';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { Users } from '../admin/users';
@@ -75,7 +75,7 @@ function Checklist() {
       {overview => (
         <SetupContext value={{ overview, restarting }}>
           <p className="muted">{t('setupHelp')}</p>
-          {overview.failure && <Alert type="error" showIcon title={t('setupReverted')} description={<Cause text={overview.failure} />} />}
+          {overview.failure && <Reverted cause={overview.failure} onDismissed={() => query.refetch()} />}
           {STEPS.filter(([step]) => (!is_observer || OBSERVER_STEPS.includes(step)) && (!is_shared || HOST_STEPS.includes(step))).map(([step, View], index) => (
             <StepCard key={step === 'accounts' ? step : step + overview.version} step={step} number={index + 1} View={View} isOpen={open === step} onToggle={() => setOpen(open === step ? undefined : step)} />
           ))}
@@ -122,4 +122,16 @@ function Check({ check: { condition, holds, subject, cause } }: { check: Schema[
   const { term } = useText();
   const text = term(holds ? 'setupHolds' : 'setupRemedy', condition).replace('{subject}', () => subject);
   return <Alert type={holds ? 'success' : ADVICE.includes(condition) ? 'info' : 'warning'} showIcon title={<>{text}{cause && <Cause text={cause} />}</>} />;
+}
+
+function Reverted({ cause, onDismissed }: { cause: string; onDismissed: () => unknown }) {
+  const { t } = useText();
+  const dismiss = useMutation({ mutationFn: () => call(api.POST('/setup/failure/dismissal')), onSuccess: onDismissed });
+  const action = <Button size="small" loading={dismiss.isPending} onClick={() => dismiss.mutate()}>{t('setupRevertedSeen')}</Button>;
+  return (
+    <>
+      <Alert type="error" showIcon title={t('setupReverted')} description={<Cause text={cause} />} action={action} />
+      <Failure error={dismiss.error} />
+    </>
+  );
 }

@@ -22,6 +22,7 @@ export function Storage() {
   return (
     <>
       <RestoreWait />
+      <Restorable />
       <Loaded query={query}>
         {overview => (
           <>
@@ -38,6 +39,13 @@ export function Storage() {
       <Undelivered />
     </>
   );
+}
+
+function Restorable() {
+  const { t } = useText();
+  const { data } = usePolled('restorable', () => call(api.GET('/restorable', BACKGROUND)));
+  if (!data) return null;
+  return <Notice type={data.is_safe ? 'success' : 'warning'} title={t(data.is_safe ? 'restorable' : 'notRestorable')} lines={[data.summary]} />;
 }
 
 function Disk({ overview: { disk, warning_kinds } }: { overview: Schema['StorageOverview'] }) {

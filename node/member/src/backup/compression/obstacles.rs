@@ -57,7 +57,7 @@ pub(super) fn check_quotas(member: &Member, batch_bytes: u64) -> anyhow::Result<
     ensure!(
         converted.saturating_sub(freed) + batch_bytes <= member.config.compression.unwrap_or_default().upload_bytes_max,
         message!(
-            "the off-site copy {} needs about {} more; check its quota, raise [compression] upload_bytes_max in \
+            "the continuous copy {} needs about {} more; check its quota, raise [compression] upload_bytes_max in \
              tessera.toml, and restart the node",
             copy.name,
             HumanBytes(member.archive.pixels().savings().earlier_bytes / 2 + batch_bytes / 2)
@@ -72,7 +72,7 @@ pub(super) fn are_copies_current(member: &Member, listed_at: Instant) -> anyhow:
         let progress = member.copies.of(&copy.name).get();
         ensure!(
             !progress.has_round_failed && progress.log_failure.is_none(),
-            message!("the off-site copy {} cannot receive images; see `tessera off-site status`", copy.name)
+            message!("the continuous copy {} cannot receive images; see `tessera off-site status`", copy.name)
         );
         Ok(are_current && progress.replaced.is_empty() && progress.images_at >= Some(listed_at))
     })

@@ -50,7 +50,7 @@ impl Repository {
     }
 
     pub(crate) fn existing(self) -> anyhow::Result<Self> {
-        ensure!(self.is_initialised()?, message!("there is no off-site copy in {}", self.root.display()));
+        ensure!(self.is_initialised()?, message!("there is no continuous copy in {}", self.root.display()));
         Ok(self)
     }
 

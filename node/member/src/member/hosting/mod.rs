@@ -218,7 +218,7 @@ pub fn coded_warnings(member: &Member) -> Vec<Message> {
     let warning = |grant: &Grant| {
         let error = check_present(grant, STATUS_WAIT).err()?;
         Some(message!(
-            "the off-site copy of {} is unavailable: cannot read {}: {error}",
+            "the continuous copy of {} is unavailable: cannot read {}: {error}",
             grant.name,
             grant.directory.display()
         ))

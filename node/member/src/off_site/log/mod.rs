@@ -11,6 +11,7 @@ mod upkeep;
 
 pub use reader::{End, Reader, end_of, is_last_of_lineage};
 pub use segment::Segment;
+pub(crate) use segment::has as has_segment;
 pub(super) use shipper::Shipper;
 pub(super) use upkeep::{check, check_listed, thin};
 

@@ -103,6 +103,11 @@ pub(super) fn read(repository: &Repository, lineage: u64, number: u64) -> anyhow
     Ok(found.filter(|it| (it.position.lineage, it.position.number) == (lineage, number)))
 }
 
+/// Whether the copy has an object under that segment's name.
+pub(crate) fn has(repository: &Repository, position: Position) -> anyhow::Result<bool> {
+    Ok(repository.store().get(&name(position.lineage, position.number))?.is_some())
+}
+
 pub(super) fn write(repository: &Repository, position: Position, content: &[u8]) -> anyhow::Result<()> {
     let Position { lineage, number, .. } = position;
     let group = Group::of(lineage, number);

@@ -124,7 +124,7 @@ impl<'t> Shipper<'t> {
 
     fn begin_lineage(&mut self, cuts: [Cursor; 2]) -> anyhow::Result<()> {
         let position = Position { lineage: rand::random(), ..Position::default() };
-        tracing::info!(name = self.target.config.name, "beginning a new change log in the off-site copy");
+        tracing::info!(name = self.target.config.name, "beginning a new change log in the continuous copy");
         self.target.update(|state| (state.lineage, state.segment) = (Some(position.lineage), 0))?;
         self.end = Some((position, cuts));
         Ok(())

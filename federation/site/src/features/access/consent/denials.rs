@@ -63,6 +63,13 @@ impl ConsentRecords {
         let recorded = in_force(&self.ledger, person, now).map(|denial| &denial.details);
         Ok(SiteView::new(site, recorded.chain(&pending).map(|denial| &denial.terms), *self.ledger.privacy()?))
     }
+
+    /// Whether any denial in force covers the study, including those that still wait here.
+    pub(crate) fn has_denial_for(&self, person: &Person, study: &Uid, now: UnixMillis) -> Result<bool> {
+        let pending = self.pending_denials_under(&person.identifiers)?;
+        let recorded = in_force(&self.ledger, person, now).map(|denial| &denial.details);
+        Ok(recorded.chain(&pending).any(|denial| denial.terms.studies().covers(study)))
+    }
 }
 
 impl Consents {
