@@ -49,6 +49,8 @@ pub mod headers;
 pub mod import;
 pub mod ingest;
 mod inspection;
+#[doc(hidden)]
+pub mod internal;
 pub mod messages;
 pub mod metadata;
 pub mod missed;

@@ -77,7 +77,7 @@ pub enum ConfigError {
         path = path.display()
     ))]
     Read { path: PathBuf, source: std::io::Error },
-    #[error("{path}: {message}")]
+    #[error("{}", message!("{}: {}", path.display(), tessera_site::text::Message::from(message)))]
     Parse { path: PathBuf, message: String },
     #[error("{key}: {why}")]
     Invalid { key: &'static str, why: String },

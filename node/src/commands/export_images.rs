@@ -67,7 +67,10 @@ fn report(it: &Exported, to: &str) -> anyhow::Result<()> {
     for (category, count) in &it.files {
         tell!("{count} files in {}: {}", category_folder(*category).display(), label(*category));
     }
-    tell!("Consents and opt-outs are not exported. Record the opt-outs in the new archive before it shares images.");
+    tell!(
+        "Consents and opt-outs are not exported. The manifest marks the patients who opted out: record those in the new \
+         archive before it shares images."
+    );
     let lines = [
         (it.kept, message!("{} files were already there.", it.kept)),
         (

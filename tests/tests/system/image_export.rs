@@ -62,6 +62,7 @@ fn restrict(node: &Node) {
     command(node, "report withdraw --study 2.25.1 2.25.1.8.1 --reason 写错");
     command(node, "identity move 2.25.2 --patient-id RIGHT-77 --name 李四 --reason 选错患者");
     command(node, "sensitive set 2.25.3 --visibility hidden --mark hiv --reason 患者要求");
+    command(node, "consent opt-out --id hospital:SITEA/004701");
     command(node, "erase 2.25.4 --reason 误登记");
     let plan = node.ask(&["retention", "preview", "--reason", "保存期满"]);
     for (name, role) in [("root", "administrator"), ("officer", "privacy-officer")] {
@@ -132,6 +133,8 @@ fn only_own_images_leave_and_under_the_newest_restrictions() {
             ["<t>004701</t>", "李四", "艾滋病", "可能属于患者 004709"].iter().all(|it| manifest.contains(it)),
             "{manifest}"
         );
+        let marked = Vec::from_iter(manifest.split("<row").filter(|row| row.contains("患者已禁止调阅")));
+        assert!(!marked.is_empty() && marked.iter().all(|row| row.contains("<t>004701</t>")), "{manifest}");
     }
     export(node, &to, &from).exits_with(1).says("a later state");
     export(node, &images, &[]).exits_with(1).says("is not empty");

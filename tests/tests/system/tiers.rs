@@ -123,6 +123,10 @@ fn a_copy_that_hangs_is_a_finding_and_the_other_serves_the_images() {
     node.start();
     assert_readable(&node, &scratch, "from the second copy", &samples);
     node.await_status("the finding", |status| status["findings"].to_string().contains("folder.hanging"));
+    let status = node.ask(&["status"]);
+    let warnings = status["warnings"].as_array().expect("warnings");
+    let about_it = warnings.iter().filter(|warning| warning.to_string().contains("does not respond"));
+    assert_eq!(about_it.count(), 1, "{status:#}");
 }
 
 #[test]

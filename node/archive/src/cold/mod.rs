@@ -117,12 +117,14 @@ impl Cold {
         self.cache.bytes()
     }
 
+    pub(crate) fn read_warning(&self, name: &str) -> Option<Message> {
+        let why = locked(&self.failures).get(name)?.why.clone();
+        Some(message!("evicted images cannot be read from the continuous copy {name}: {why}"))
+    }
+
     fn read_warnings(&self) -> Vec<Message> {
-        let failures = locked(&self.failures);
-        let reads = failures.iter().map(|(name, Failure { why, .. })| {
-            message!("evicted images cannot be read from the continuous copy {name}: {why}")
-        });
-        reads.collect()
+        let names = Vec::from_iter(locked(&self.failures).keys().cloned());
+        names.iter().filter_map(|name| self.read_warning(name)).collect()
     }
 
     pub fn coded_warnings(&self) -> Vec<Message> {

@@ -213,7 +213,9 @@ impl Config {
         let sockets = self.listeners();
         for (index, &(key, socket)) in sockets.iter().enumerate() {
             if let Some((other, _)) = sockets[..index].iter().find(|(_, earlier)| overlap(*earlier, socket)) {
-                let why = format!("port {} is also used by {other}; give each its own port", socket.port());
+                let why =
+                    tessera_site::message!("port {} is also used by {other}; give each its own port", socket.port())
+                        .to_string();
                 return Err(ConfigError::Invalid { key, why });
             }
         }

@@ -1,34 +1,48 @@
 //! Parses the bytes of `tessera.toml`, and traces errors to their line and to what editors and input methods do.
 
+use tessera_site::message;
+use tessera_site::text::Message;
+
 use super::{Config, ConfigError};
 
 pub fn parse(bytes: &[u8]) -> Result<Config, String> {
-    let text = decode(bytes)?;
-    let config: Config = toml::from_str(&text).map_err(|error| {
-        let line = error.span().map(|span| line_at(text.as_bytes(), span.start));
-        let in_value = error.span().and_then(|span| text.get(span)).filter(|span| !span.contains('\n'));
-        let typed = line.and_then(|line| Some((line, outside_strings(text.lines().nth(line - 1)?)?)));
-        match typed.or(line.zip(in_value.and_then(lookalike_in))) {
-            Some((line, hint)) => format!("line {line} has {hint}\n{error}"),
-            None => error.to_string(),
-        }
-    })?;
-    config.validate().map_err(|error| {
-        let ConfigError::Invalid { key, why } = &error else { return error.to_string() };
-        let Some((number, line)) = line_of(&text, key) else { return error.to_string() };
-        let hint = lookalike_in(why).or_else(|| lookalike_in(line.split('#').next()?));
-        format!("line {number}: {error}{}", hint.map(|hint| format!(". The value has {hint}")).unwrap_or_default())
-    })?;
+    let text = decode(bytes).map_err(Message::carried)?;
+    let config: Config = toml::from_str(&text).map_err(|error| syntax_error(&text, &error).carried())?;
+    config.validate().map_err(|error| value_error(&text, &error).carried())?;
     Ok(config)
+}
+
+/// A first line that can be translated, and then the parser's own words, which show the place.
+fn syntax_error(text: &str, error: &toml::de::Error) -> Message {
+    let Some(span) = error.span() else { return Message::of(error) };
+    let line = line_at(text.as_bytes(), span.start);
+    let marked = text.get(span).filter(|marked| !marked.contains('\n'));
+    let hint = text.lines().nth(line - 1).and_then(outside_strings).or_else(|| lookalike_in(marked?));
+    let cause = match (hint, marked.filter(|_| error.message().starts_with("unknown field"))) {
+        (Some(hint), _) => message!("line {line} has {hint}"),
+        (None, Some(key)) => message!("line {line} has the unknown setting {key}: check its spelling and its section"),
+        (None, None) => message!("line {line} has an error: correct the place that is marked below"),
+    };
+    message!("{cause}\n{error}")
+}
+
+fn value_error(text: &str, error: &ConfigError) -> Message {
+    let ConfigError::Invalid { key, why } = error else { return Message::of(error) };
+    let fault = message!("{key}: {}", Message::from_stored(why));
+    let Some((number, line)) = line_of(text, key) else { return fault };
+    match lookalike_in(why).or_else(|| lookalike_in(line.split('#').next()?)) {
+        Some(hint) => message!("line {number}: {fault}. The value has {hint}"),
+        None => message!("line {number}: {fault}"),
+    }
 }
 
 /// Reads UTF-8 and UTF-16. Legacy encodings can only be guessed, and a wrong guess would put a garbled hospital name
 /// into the ledger for good.
-fn decode(bytes: &[u8]) -> Result<String, String> {
-    let guessed = tessera_table::decode_text(bytes).map_err(|_| "the file is not text".to_owned())?;
+fn decode(bytes: &[u8]) -> Result<String, Message> {
+    let guessed = tessera_table::decode_text(bytes).map_err(|_| message!("the file is not text"))?;
     if bytes.contains(&0) {
         return match guessed.find(['\0', char::REPLACEMENT_CHARACTER]) {
-            Some(at) => Err(format!("line {} is damaged; save the file as UTF-8", line_at(guessed.as_bytes(), at))),
+            Some(at) => Err(message!("line {} is damaged; save the file as UTF-8", line_at(guessed.as_bytes(), at))),
             None => Ok(guessed),
         };
     }
@@ -40,11 +54,12 @@ fn decode(bytes: &[u8]) -> Result<String, String> {
         Some(((_, decoded), number)) => {
             let is_chinese = decoded.chars().any(|character| character >= '\u{3000}' && character != '\u{fffd}');
             let encoding = if is_chinese { "GBK" } else { "GBK or another ANSI encoding" };
-            Err(format!(
-                "line {number} is not UTF-8; the file seems to be saved in {encoding}: {}\nSave it as UTF-8 (in \
-                 Notepad: Save As, Encoding), or convert it with `iconv -f GB18030 -t UTF-8`",
-                decoded.trim()
-            ))
+            let says =
+                message!("line {number} is not UTF-8; the file seems to be saved in {encoding}: {}", decoded.trim());
+            let remedy = message!(
+                "Save it as UTF-8 (in Notepad: Save As, Encoding), or convert it with `iconv -f GB18030 -t UTF-8`"
+            );
+            Err(message!("{says}\n{remedy}"))
         }
     }
 }
@@ -67,7 +82,7 @@ fn line_of<'a>(text: &'a str, key: &str) -> Option<(usize, &'a str)> {
 }
 
 /// A lookalike where TOML expects its own punctuation. In strings and comments, Chinese punctuation is text.
-fn outside_strings(line: &str) -> Option<String> {
+fn outside_strings(line: &str) -> Option<Message> {
     let mut open: Option<(char, usize)> = None;
     for (at, character) in line.char_indices() {
         match (open, character) {
@@ -82,27 +97,28 @@ fn outside_strings(line: &str) -> Option<String> {
     line[open?.1..].chars().rev().find_map(lookalike)
 }
 
-fn lookalike_in(text: &str) -> Option<String> {
+fn lookalike_in(text: &str) -> Option<Message> {
     text.chars().find_map(lookalike)
 }
 
 /// Describes a character that passes for ASCII punctuation, and what to type instead.
-fn lookalike(character: char) -> Option<String> {
+fn lookalike(character: char) -> Option<Message> {
+    let full_width = || message!("full-width character");
     let (name, ascii) = match character {
-        '“' | '”' | '„' | '「' | '」' => ("curly quote", '"'),
-        '‘' | '’' => ("curly quote", '\''),
-        '\u{ff01}'..='\u{ff5e}' => ("full-width character", tessera_policy::half_width(character)),
-        '。' => ("full-width character", '.'),
-        '、' => ("full-width character", ','),
-        '【' => ("full-width character", '['),
-        '】' => ("full-width character", ']'),
-        '\u{2010}'..='\u{2015}' | '\u{2212}' => ("dash", '-'),
-        '\u{3000}' => return Some("a full-width space; replace it with an ordinary one".into()),
-        '\u{a0}' | '\u{202f}' => return Some("a no-break space; replace it with an ordinary one".into()),
-        '\u{200b}'..='\u{200f}' | '\u{feff}' => return Some("an invisible character; type the line again".into()),
+        '“' | '”' | '„' | '「' | '」' => (message!("curly quote"), '"'),
+        '‘' | '’' => (message!("curly quote"), '\''),
+        '\u{ff01}'..='\u{ff5e}' => (full_width(), tessera_policy::half_width(character)),
+        '。' => (full_width(), '.'),
+        '、' => (full_width(), ','),
+        '【' => (full_width(), '['),
+        '】' => (full_width(), ']'),
+        '\u{2010}'..='\u{2015}' | '\u{2212}' => (message!("dash"), '-'),
+        '\u{3000}' => return Some(message!("a full-width space; replace it with an ordinary one")),
+        '\u{a0}' | '\u{202f}' => return Some(message!("a no-break space; replace it with an ordinary one")),
+        '\u{200b}'..='\u{200f}' | '\u{feff}' => return Some(message!("an invisible character; type the line again")),
         _ => return None,
     };
-    Some(format!("the {name} {character} instead of {ascii} (retype it with an English input method)"))
+    Some(message!("the {name} {character} instead of {ascii} (retype it with an English input method)"))
 }
 
 #[cfg(test)]
@@ -147,6 +163,21 @@ mod tests {
         ] {
             let why = parse(CLEAN.replace(clean, typed).as_bytes()).expect_err(typed);
             assert!(why.starts_with(&format!("line {line}")) && why.contains(cause), "{typed}: {why}");
+        }
+    }
+
+    #[test]
+    fn typing_errors_are_explained_in_chinese() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        for (clean, typed, expected) in [
+            ("issuer =", "isuer =", "第 5 行的设置项 isuer 不存在"),
+            ("\"aa\"", "“aa”", "第 3 行含有中文引号 “"),
+            ("\"aa\"", "aa", "第 3 行有误"),
+            (":4500", ":4400", "端口 4400 已被"),
+        ] {
+            std::fs::write(&file, CLEAN.replace(clean, typed)).expect("written");
+            let why = crate::say::coded(&Config::read(file.path()).expect_err(typed).into()).chinese();
+            assert!(why.contains(expected), "{why}");
         }
     }
 }

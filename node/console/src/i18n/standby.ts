@@ -8,8 +8,8 @@ export const STANDBY_TEXT = {
     '尚未设置备用机。可在另一台服务器上用 tessera standby init 设置。',
   ],
   standbyHelp: [
-    'If this server fails, run `tessera standby promote` on the standby. A drill stops neither machine.',
-    '本服务器故障时，请在备用机上执行 `tessera standby promote` 接管。演练期间两台服务器均照常运行。',
+    'If this server fails, run tessera standby promote on the standby. A drill stops neither machine.',
+    '本服务器故障时，请在备用机上执行 tessera standby promote 接管。演练期间两台服务器均照常运行。',
   ],
   recordsLag: ['Records behind by', '记录延迟'],
   imagesLag: ['Images behind by', '影像延迟'],

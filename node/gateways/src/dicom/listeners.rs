@@ -46,7 +46,7 @@ pub async fn start(
     for (key, address, scp) in [("listen", config.listen, plain), ("tls_listen", config.tls_listen, secure)] {
         let Some(address) = address else { continue };
         let listener = TcpListener::bind(address).await;
-        let listener = listener.with_context(|| format!("cannot bind [dicom] {key} {address}"))?;
+        let listener = listener.with_context(|| tessera_site::message!("cannot bind [dicom] {key} {address}"))?;
         serving.push(scp::serve(listener, sink.clone(), scp, stop.clone()));
     }
     Ok(Some(tokio::spawn(join_all(serving).map(drop))))

@@ -114,8 +114,9 @@ fn gone(member: &Member, target: &Target) -> String {
             .to_owned();
     }
     let text = message!(
-        "it is gone. Check that its disk is mounted. To start a new copy, which gets evicted images only from other \
-         copies, stop the node and delete {}",
+        "it is gone from {}. Check that its disk is mounted. To start a new copy, which gets evicted images only from \
+         other copies, stop the node and delete {}",
+        target.config.location(),
         target.folder.path("").display()
     );
     text.to_string()

@@ -18,6 +18,7 @@ use tessera_site::message;
 use super::Probe;
 
 const ABSENT: &str = "folder.absent";
+pub(super) const HANGING: &str = "folder.hanging";
 pub(super) const LOCAL: &str = "folder.local";
 
 #[derive(Clone, Copy, PartialEq)]
@@ -77,7 +78,7 @@ fn check(folder: &Folder) -> Option<Finding> {
     let finding = match shares::run(path, SHORT, move |path| inspect(path, expected)) {
         Ok(Ok(finding)) => finding?,
         Err(error) | Ok(Err(error)) if error.kind() == ErrorKind::TimedOut => {
-            Finding::warning("folder.hanging", message!("the folder {} does not respond", path.display()))
+            Finding::warning(HANGING, message!("the folder {} does not respond", path.display()))
         }
         Err(error) | Ok(Err(error)) if error.kind() == ErrorKind::PermissionDenied => {
             let why = say::coded(&explain_refusal(error.into(), path));

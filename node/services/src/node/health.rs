@@ -191,7 +191,7 @@ impl Node {
         self.check_copies(&mut all, status, &outages);
         self.check_services(&mut all, caller);
         self.check_federation(&mut all, status);
-        outages.fold_consequences(&mut all, &status.off_site);
+        outages.fold_consequences(&mut all, &status.off_site, self.archive.cold());
         all.findings.retain(|(_, it)| self.may_show(caller, it));
         all.check("consultation", || Ok(self.site.overdue_critical_findings(caller)));
         all.check("consultation", || Ok(self.site.pinned_evidence().findings(caller)?));

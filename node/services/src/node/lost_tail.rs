@@ -21,6 +21,13 @@ impl Node {
         local(ms, self.site.orders.utc_offset_hours().unwrap_or(0))
     }
 
+    /// Until when the restored records, and the restrictions among them, are complete.
+    pub(super) fn restored_until_ms(&self, restore: &Restore) -> tessera_site::Result<Option<u64>> {
+        let gap = self.site.users.audit.gaps()?.into_iter().find(|gap| gap.until == restore.at);
+        let until = restore.log.map(|log| log.until).or(gap.and_then(|gap| gap.from));
+        Ok(until.map(|until| until.0))
+    }
+
     fn log_extent(&self, restore: &Restore, log: ReplayedLog) -> Message {
         let until = self.hospital_time(log.until.0);
         match log.end {
@@ -62,15 +69,15 @@ impl Node {
 impl Context {
     pub(super) fn lost_tail(&self, restore: &Restore) -> tessera_site::Result<LostTail> {
         let (node, mut tail) = (&self.node, LostTail::default());
-        let gap = node.site.users.audit.gaps()?.into_iter().find(|it| it.until == restore.at);
-        let until = restore.log.map(|it| it.until).or(gap.and_then(|it| it.from));
-        tail.complete_until = until.map(|it| rfc3339(it.0));
+        let until = node.restored_until_ms(restore)?;
+        tail.complete_until = until.map(rfc3339);
         tail.log_end = restore.log.map(|it| <&str>::from(it.end).to_owned());
-        tail.resend_from = until.map(|it| rfc3339(it.0.saturating_sub(RESEND_MARGIN_MS)));
+        tail.resend_from = until.map(|until| rfc3339(until.saturating_sub(RESEND_MARGIN_MS)));
         tail.is_short = restore.has_short_tail();
         if restore.is_waiting || now_ms().abs_diff(restore.at.0) < SUMMARY_MS {
-            tail.summary.extend(restore.log.map(|log| node.log_extent(restore, log)));
-            tail.summary.extend(until.map(|it| node.resend_advice(restore, it.0)));
+            let of_backup = until.map(|until| message!("records are complete until {}", node.hospital_time(until)));
+            tail.summary.extend(restore.log.map(|log| node.log_extent(restore, log)).or(of_backup));
+            tail.summary.extend(until.map(|until| node.resend_advice(restore, until)));
             tail.summary.push(message!(
                 "have staff repeat what they entered after the records end: reports, critical findings, \
                  referrals, discharges and withdrawn invitations"

@@ -27,7 +27,8 @@ impl Node {
         if let Some(log) = restore.log {
             return Some(self.unconfirmed_log_warning(&restore, log));
         }
-        let since = restore.known_until.map_or("its backup".into(), |at| self.hospital_time(at.0));
+        let known_until = restore.known_until.map(|at| at.0).max(self.restored_until_ms(&restore).ok().flatten());
+        let since = known_until.map_or("its backup".into(), |at| self.hospital_time(at));
         Some(message!(
             "this node was restored or rebuilt, and may lack restrictions made after {since}. Disclosures, films and \
              registration wait until you repeat those and run `tessera restrictions confirm`"
