@@ -68,7 +68,10 @@ fn show(copy: &OffSiteStatus) {
     let time = |seconds: Option<u64>| seconds.map_or("never".into(), |it| rfc3339(it * 1000));
     tell!("{}", summary(copy));
     tell!("  location   {} {}", term_of("copy", &copy.kind), copy.location);
-    tell!("  complete   {}, {}", time(copy.copied_at), Size(copy.stored_bytes));
+    // The node forgets how far a copy reached when it vanishes.
+    let has_vanished = copy.copied_at.is_none() && copy.failure.is_some() && copy.stored_bytes > 0;
+    let complete = if has_vanished { "unknown".to_owned() } else { time(copy.copied_at) };
+    tell!("  complete   {complete}, {}", Size(copy.stored_bytes));
     tell!("  read back  {}, {} damaged chunks remain", time(copy.checked_at), copy.damaged_chunks);
     copy.preserved.iter().for_each(|snapshot| tell!("  preserved  {snapshot}"));
     copy.failure.iter().for_each(|why| tell!("  failed     {}", Message::from_stored(why)));
