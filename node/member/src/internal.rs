@@ -10,6 +10,6 @@ pub use crate::off_site::status::warnings_of as copy_warnings;
 pub use crate::recovery::only_core::recover_only_core;
 pub use crate::restorable::{Restorable, restorable};
 pub use crate::restoration::choice::{Choice, abandon, has_all_images, recover, set_takeover};
-pub use crate::restoration::survey::{Patience, Survey, backup_source, newest_intact};
+pub use crate::restoration::survey::{SourceTimeout, Survey, backup_source, newest_intact};
 pub use crate::standby::life::sign_of_life;
 pub use crate::standby::promotion::survey as survey_for_promotion;

@@ -25,9 +25,9 @@ use crate::off_site::sheet::id_in_copies;
 
 /// How long a source has to answer before it counts as unreachable.
 #[derive(Clone, Copy)]
-pub struct Patience(Duration);
+pub struct SourceTimeout(Duration);
 
-impl Patience {
+impl SourceTimeout {
     /// Doctors are waiting, and the standby has nearly everything.
     pub const PROMOTION: Self = Self(Duration::from_secs(8));
     pub const RESTORE: Self = Self(Duration::from_secs(30));
@@ -142,7 +142,7 @@ pub struct Survey {
     pub config: Option<Config>,
     /// Why no other source is known, if the settings that name them cannot be read.
     unread_settings: Option<Message>,
-    patience: Patience,
+    timeout: SourceTimeout,
     /// Takes the place of the configured one.
     passphrase_file: Option<PathBuf>,
     /// Further directories that may hold the backups.
@@ -150,21 +150,13 @@ pub struct Survey {
 }
 
 impl Survey {
-    pub fn new(patience: Patience, passphrase_file: Option<PathBuf>, places: Vec<PathBuf>) -> Self {
-        Self {
-            found: Vec::new(),
-            secrets: None,
-            config: None,
-            unread_settings: None,
-            patience,
-            passphrase_file,
-            places,
-        }
+    pub fn new(timeout: SourceTimeout, passphrase_file: Option<PathBuf>, places: Vec<PathBuf>) -> Self {
+        Self { found: Vec::new(), secrets: None, config: None, unread_settings: None, timeout, passphrase_file, places }
     }
 
     /// Of sources that are already open. The first is read whatever it says of its reach.
     pub(super) fn of_sources(first: &Source, others: &[Source]) -> Self {
-        let mut survey = Self::new(Patience::RESTORE, None, Vec::new());
+        let mut survey = Self::new(SourceTimeout::RESTORE, None, Vec::new());
         let unlimited = Reach { until_ms: u64::MAX, changed_ms: u64::MAX };
         survey.found.push(Found { reach: Ok(unlimited), ..Found::opened(first.clone()) });
         for other in others.iter().filter(|other| other.owner() == first.owner()) {
@@ -251,7 +243,7 @@ impl Survey {
     }
 
     fn collect(&mut self, pending: Vec<Pending>) {
-        let deadline = Instant::now() + self.patience.0;
+        let deadline = Instant::now() + self.timeout.0;
         let mut reading = Vec::new();
         for Pending { name, is_backup, answer } in pending {
             let answer = answer.recv_timeout(deadline.saturating_duration_since(Instant::now()));

@@ -113,8 +113,8 @@ impl Follower {
         let (drills, drill) = folder.read(DRILL_RESULT).unwrap_or_default();
         let state =
             Mutex::new(State { drills, drill, is_protected, position: restoration.position(), ..State::default() });
-        let (this, mut threads) =
-            (Arc::new(Self { folder, settings, stop, state, reported: Mutex::default() }), JoinSet::new());
+        let this = Arc::new(Self { folder, settings, stop, state, reported: Mutex::default() });
+        let mut threads = JoinSet::new();
         let [records, images, reports, checks, status] = [(); 5].map(|()| this.clone());
         threads.spawn_blocking(move || records.follow_log(&mut restoration));
         threads.spawn_blocking(move || images.repeat_on_copy(Task::Images, POLL_INTERVAL, Self::mirror));

@@ -15,7 +15,7 @@ use super::life::{self, ANSWER_TIME};
 use crate::off_site::fence::{self, Fence};
 use crate::off_site::sheet::Location;
 use crate::restoration::choice::{Choice, recover};
-use crate::restoration::survey::{Patience, Pending, Survey, detached};
+use crate::restoration::survey::{Pending, SourceTimeout, Survey, detached};
 use crate::restoration::{Restoration, Source};
 
 /// After so many failures, the promotion goes on with what the standby has.
@@ -37,7 +37,7 @@ pub fn survey(home: &Home, config: &Config) -> anyhow::Result<Survey> {
     };
     let name = settings.sheet.name.clone();
     let own = Pending::copy(&name, move || settings.open().and_then(|copy| fence::all(&copy.repository).map(|_| copy)));
-    let mut survey = Survey::new(Patience::PROMOTION, None, Vec::from_iter(around_copy));
+    let mut survey = Survey::new(SourceTimeout::PROMOTION, None, Vec::from_iter(around_copy));
     survey.add(home, config, vec![own])?;
     Ok(survey)
 }

@@ -42,7 +42,8 @@ pub(super) fn run(sheet: &Path, options: &cli::Restore) -> anyhow::Result<()> {
     let read = source.repository.read_restorable(&name);
     let (manifest, _) = read.context("cannot read the snapshot; choose another with --backup")?;
     if !restores(options) || options.backup.is_some() {
-        let (node, time) = (&manifest.node_name, beijing(manifest.created_ms));
+        let node = &manifest.node_name;
+        let time = beijing(manifest.created_ms);
         tell!("Snapshot {name} of {node}, taken at {time}: {}", Size(manifest.bytes()));
     }
     manifest.preserved.iter().for_each(|it| tell!("The snapshot {it} may hold data that this one lacks."));

@@ -8,7 +8,7 @@ use tessera_base::say;
 use tessera_base::say::{say, tell};
 use tessera_member::backup::restore::LARGE_BYTES;
 use tessera_member::backup::{drill, report, schedule};
-use tessera_member::internal::{self, Choice, Patience, Survey, sign_of_life};
+use tessera_member::internal::{self, Choice, SourceTimeout, Survey, sign_of_life};
 use tessera_member::restoration::{Restoration, Source};
 use tessera_site::message;
 use tessera_site::text::Message;
@@ -57,7 +57,7 @@ fn survey(
     options: &cli::Restore,
 ) -> anyhow::Result<Survey> {
     let places = options.from.iter().map(std::path::absolute).collect::<Result<_, _>>()?;
-    let mut survey = Survey::new(Patience::RESTORE, options.passphrase_file.clone(), places);
+    let mut survey = Survey::new(SourceTimeout::RESTORE, options.passphrase_file.clone(), places);
     let chosen = if let Choice::Entrance(snapshot) = choice { snapshot } else { None };
     let entered = survey.enter(entrance, chosen, restoration);
     if let Some(sign) = (!options.force).then(|| sign_of_life(survey.config.as_ref(), survey.copies())).flatten() {
