@@ -9,7 +9,8 @@ use tessera_storage::engine::{Batch, View};
 
 use super::keys::{CATALOGUE, PAGE, key, load, object_key, store, study_key};
 use super::{
-    CatalogueError, ObjectRecord, STUDY_OBJECTS_MAX, StudyRecord, Totals, holds, put_totals, queries, reopen, retired,
+    Catalogue, CatalogueError, ObjectRecord, Phase, RECEIVING_MAX, STUDY_OBJECTS_MAX, StudyRecord, Totals, holds,
+    put_totals, queries, reopen, retired,
 };
 
 fn emptied_key(study: &str) -> Vec<u8> {
@@ -96,6 +97,27 @@ pub(crate) fn finish(view: &dyn View, uid: &str, batch: &mut Batch) -> Result<bo
     let totals = queries::totals(view)?;
     put_totals(batch, &Totals { studies: totals.studies.saturating_sub(1), ..totals });
     Ok(true)
+}
+
+impl Catalogue {
+    /// Reopens the emptied studies that are closed, so that the registrar finishes their removal. Release 0.4 could
+    /// close one too early. Takes the writer lock.
+    pub(crate) fn reopen_emptied(&self) -> Result<(), CatalogueError> {
+        let prefix = emptied_key("");
+        for (name, _) in self.view().scan_prefix(CATALOGUE, &prefix, RECEIVING_MAX)? {
+            let uid = String::from_utf8_lossy(&name[prefix.len()..]);
+            let _writing = self.lock();
+            if let Some(mut study) = queries::study(self.view(), &uid)?
+                && study.objects == 0
+                && matches!(study.phase, Phase::Complete { .. })
+            {
+                let mut batch = Batch::new();
+                reopen(&mut study, &mut batch);
+                self.submit(batch)?;
+            }
+        }
+        Ok(())
+    }
 }
 
 /// The UIDs of the next studies that are undated or dated before `until`, oldest first. `cursor` starts empty.

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use tessera_policy::{Role, VisibilityClass};
+use tessera_storage::engine::Batch;
 
 use super::harness::{A, B, Node, START, World, error_code, identifier, image_of, ok, ready};
 use crate::DAY_MS;
-use crate::catalogue::{self, Description, quarantine};
+use crate::catalogue::{self, Description, StudyRecord, quarantine};
 use crate::features::accounts::NewAccount;
 use crate::features::audit::{Action, AuditFilter};
 use crate::features::encounters::Visit;
@@ -162,4 +163,44 @@ fn a_plan_needs_two_people_and_deletes_only_what_is_still_as_they_saw_it() {
     world.register(A);
     assert_eq!(found(1), 1, "a study that is sent again stays");
     assert_eq!(node.approve_as("root", &lapsed), Some("retention.plan_closed"));
+}
+
+/// Changes the record of study `1.5.1`, and returns the result.
+fn change_phase(node: &Node, change: impl FnOnce(&mut StudyRecord, &mut Batch)) -> StudyRecord {
+    let mut study = catalogue::study(node.base.catalogue.view(), "1.5.1").unwrap().unwrap();
+    let mut batch = Batch::new();
+    change(&mut study, &mut batch);
+    node.base.catalogue.submit(batch).unwrap();
+    study
+}
+
+#[track_caller]
+fn assert_nothing_is_left(world: &World) {
+    assert_eq!(catalogue::totals(world[A].base.catalogue.view()).unwrap(), Default::default());
+    assert!(world[B].person(&identifier(&typed(1))).found.current().is_empty());
+}
+
+#[test]
+fn a_study_that_is_deleted_during_the_registrars_round_goes_completely() {
+    let world = world_with(&[OLD]);
+    let node = &world[A];
+    let as_the_round_read_it = change_phase(node, catalogue::reopen);
+    assert_eq!(node.carry_out(&node.preview(30)), (1, 0));
+    // The first attempt withdraws the record. The second finds it withdrawn, as a restored node does at once.
+    for _ in 0..2 {
+        ok(node.registration.registrar.register(as_the_round_read_it.clone(), None));
+        world.commit();
+    }
+    world.register(A);
+    assert_nothing_is_left(&world);
+}
+
+#[test]
+fn a_deleted_study_that_was_left_closed_goes_at_the_next_start() {
+    let world = world_with(&[OLD]);
+    assert_eq!(world[A].carry_out(&world[A].preview(30)), (1, 0));
+    change_phase(&world[A], |study, batch| _ = catalogue::close(study, batch));
+    let world = world.start_workers();
+    world.commit_times(4);
+    assert_nothing_is_left(&world);
 }

@@ -17,7 +17,7 @@ use super::erasure::erasure_draft;
 use super::registrations::CONCEALMENTS;
 use super::{Registrar, RegistrationError};
 use crate::Result;
-use crate::catalogue::{self, StudyRecord, holds};
+use crate::catalogue::{StudyRecord, holds};
 use crate::patient_keys::{Caching, Priority};
 
 impl Registrar {
@@ -61,16 +61,21 @@ impl Registrar {
         if !own().any(|it| ids.contains(&it.details.record) && it.details.visibility < visibility) {
             return Ok(true);
         }
-        self.erase_records(study, tags).map(|()| false)
+        self.erase_records(study, resolution, visibility, tags).map(|()| false)
     }
 
-    fn erase_records(&self, study: &StudyRecord, tags: Vec<Tag>) -> Result<()> {
+    fn erase_records(
+        &self,
+        study: &StudyRecord,
+        resolution: &Resolution,
+        visibility: VisibilityClass,
+        tags: Vec<Tag>,
+    ) -> Result<()> {
         let (uid, mut batch) = (&study.description.study, Batch::new());
         for tag in &tags {
             if let Some(foreign) = self.ledger.foreign(tag)? {
                 self.registrations.put_rejected(&mut batch, uid, &format!("cannot conceal the study: {foreign}"));
-                self.store.submit(batch)?;
-                return self.close_unregistered(uid);
+                return self.close_unregistered(study, resolution, visibility, batch);
             }
         }
         // A new rule may match many thousands of studies, which must not use up the quota for revocations.
@@ -99,16 +104,5 @@ impl Registrar {
             self.identities.add_former(&resolution.local, &known.identifier)?;
         }
         self.forget_registration(&known, self.registrations.withdrawals(uid)?, batch).map(|()| true)
-    }
-
-    /// Closes a hidden study's revision, unless the study has changed meanwhile.
-    pub(super) fn close_hidden(&self, mut study: StudyRecord, resolution: &Resolution) -> Result<()> {
-        let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
-        if self.has_changed(&study, resolution, VisibilityClass::Hidden)? {
-            return Ok(());
-        }
-        self.classifier.put_published(&mut batch, &study.description.study, VisibilityClass::Hidden);
-        catalogue::close(&mut study, &mut batch);
-        self.store.submit(batch).map(drop)
     }
 }

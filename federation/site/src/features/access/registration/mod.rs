@@ -7,6 +7,7 @@
 
 mod after_restore;
 mod backfill;
+mod closing;
 mod concealment;
 mod due_erasures;
 mod erased_early;

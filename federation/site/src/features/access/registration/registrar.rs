@@ -88,10 +88,10 @@ impl Registrar {
     /// Registers a quiet study. If something else must happen first, the study stays open for a later round.
     ///
     /// `turn` is set once the backlog reaches the study, and says which pool pays. Until then it may be deferred.
-    pub(super) async fn register(&self, study: StudyRecord, turn: Option<Priority>) -> Result<()> {
+    pub(crate) async fn register(&self, study: StudyRecord, turn: Option<Priority>) -> Result<()> {
         let uid = &study.description.study;
         if study.fetched_from.is_some() {
-            return self.close_unregistered(uid);
+            return self.close_foreign(&study, Batch::new());
         }
         if self.is_moving(&study)? || self.catalogue.pin_if_received(&study)? {
             return Ok(());
@@ -110,10 +110,11 @@ impl Registrar {
         if study.objects == 0 && self.remove_emptied(uid)? {
             return Ok(());
         }
-        if study.objects == 0 && !study.is_declared() {
-            return self.close_empty(uid);
-        }
         let visibility = self.classifier.visibility(&study)?;
+        // Its only report was withdrawn.
+        if study.objects == 0 && !study.is_declared() {
+            return self.close_unregistered(&study, &resolution, visibility, Batch::new());
+        }
         let is_awaited = declared::is_newly_pinned(self.catalogue.view(), uid)?;
         let priority = if is_awaited { Priority::Live } else { turn.unwrap_or_else(|| self.keys.priority_of(&study)) };
         let must_wait = turn.is_none() && self.belongs_in_backlog(&study)?;
@@ -134,13 +135,13 @@ impl Registrar {
             return Ok(());
         }
         if visibility == VisibilityClass::Hidden {
-            return self.close_hidden(study, &resolution);
+            return self.close_hidden(&study, &resolution);
         }
         if self.registrations.is_withdrawn(uid)? {
             return self.close_withdrawn(&study, &resolution, visibility).await;
         }
         if self.would_misfile(uid)? {
-            return self.close_unregistered(uid);
+            return self.close_unregistered(&study, &resolution, visibility, Batch::new());
         }
         // A missing rule may hide even a new examination.
         if self.store.may_lack_restrictions() {
@@ -171,30 +172,6 @@ impl Registrar {
         }
         let target = self.target(&study, &resolution, visibility, priority).await?;
         self.write(study, &resolution, &target)
-    }
-
-    async fn close_withdrawn(
-        &self,
-        study: &StudyRecord,
-        resolution: &Resolution,
-        visibility: VisibilityClass,
-    ) -> Result<()> {
-        let uid = &study.description.study;
-        self.erase_lost_records(study, resolution).await?;
-        tracing::warn!("an erased or withdrawn study has changed; it is not registered again");
-        let mut batch = Batch::new();
-        self.classifier.put_published(&mut batch, uid, visibility);
-        self.store.submit(batch)?;
-        self.close_unregistered(uid)
-    }
-
-    /// Closes a study whose only report was withdrawn. An object that has arrived since keeps it open.
-    fn close_empty(&self, uid: &str) -> Result<()> {
-        let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
-        if let Some(mut empty) = catalogue::study(self.catalogue.view(), uid)?.filter(|it| it.objects == 0) {
-            catalogue::close(&mut empty, &mut batch);
-        }
-        self.store.submit(batch).map(drop)
     }
 
     pub(super) fn awaits_site(&self, study: &StudyRecord) -> Result<bool> {
@@ -399,17 +376,6 @@ impl Registrar {
         sealed.validate()?;
         let context = CommandContext::Study { study: study.description.study.clone(), tag };
         Ok(context.draft(Lane::Bulk, v1::STUDY, public.to_bytes(), Some(sealed.to_bytes())))
-    }
-
-    /// Closes a study's revision without a ledger record.
-    pub(super) fn close_unregistered(&self, uid: &str) -> Result<()> {
-        let _writing = self.catalogue.lock();
-        if let Some(mut study) = catalogue::study(self.catalogue.view(), uid)? {
-            let mut batch = Batch::new();
-            catalogue::close(&mut study, &mut batch);
-            self.catalogue.submit(batch)?;
-        }
-        Ok(())
     }
 
     /// Handles the rejection of a study's command. After a conflict the study is reopened, unless it has been registered

@@ -46,7 +46,7 @@ impl Registrar {
         let keys = self.keys.for_reading(&known.identifier, Caching::Store).await?;
         match self.registrations.newest_in_ledger(&keys, &known.site, uid, Some(known.record))? {
             Some(found) if found.withdrawn.is_none() => {
-                self.withdraw(&known, &found, withdrawals).await.map(|()| false)
+                self.withdraw(study, &known, &found, withdrawals).await.map(|()| false)
             }
             // The registration stays, so that the record can still be erased.
             _ if is_deleted && !is_corrected => Ok(true),
@@ -63,13 +63,18 @@ impl Registrar {
         }
     }
 
-    async fn withdraw(&self, known: &Registration, found: &FoundStudy, mut withdrawals: Withdrawals) -> Result<()> {
+    async fn withdraw(
+        &self,
+        study: &StudyRecord,
+        known: &Registration,
+        found: &FoundStudy,
+        mut withdrawals: Withdrawals,
+    ) -> Result<()> {
         let mut batch = Batch::new();
         if let Some(foreign) = self.ledger.foreign(&found.place.tag)? {
             // Retrying cannot help. A corrected study stays paused, and the status names it.
             self.registrations.put_rejected(&mut batch, &known.study, &foreign.to_string());
-            self.store.submit(batch)?;
-            return self.close_unregistered(&known.study);
+            return self.close_foreign(study, batch);
         }
         let (key, site) = (self.keys.for_writing(&known.identifier).await?, &known.site);
         let (allocator, mut rng) = (self.commands.allocator(), self.runtime.rng());
@@ -110,7 +115,10 @@ impl Registrar {
     /// Deletes what is left of an emptied study, whose ledger record is withdrawn by now. Returns whether it was one.
     pub(super) fn remove_emptied(&self, uid: &str) -> Result<bool> {
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
-        if !crate::catalogue::removal::finish(self.catalogue.view(), uid, &mut batch)? {
+        // A study that was emptied during this round still has its correction, and its record in the ledger.
+        if holds::is_corrected(self.catalogue.view(), uid)?
+            || !crate::catalogue::removal::finish(self.catalogue.view(), uid, &mut batch)?
+        {
             return Ok(false);
         }
         self.store.delete_owned(&mut batch, &WithdrawnStudy(uid.to_owned()))?;

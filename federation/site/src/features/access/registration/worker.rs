@@ -107,6 +107,7 @@ impl Registrar {
 
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
         self.ledger.caught_up().await;
+        self.catalogue.reopen_emptied()?;
         let mut backoff = Backoff::new(ROUND_PAUSE, RETRY_PAUSE_MAX);
         loop {
             let (mut events, outcomes) = (vec![self.catalogue.on_study_opened()], self.commands.on_outcomes());
