@@ -312,18 +312,25 @@ mod tests {
     fn a_failed_sync_reaches_the_waiters_and_kills_everything_after() {
         let broken = EngineError::Io { detail: "simulated".to_owned() };
         let error = broken.clone();
-        let flusher = Flusher::start(LAG_MAX, Box::new(move || Err(error.clone()))).unwrap();
+        let (gate_open, gate) = mpsc::channel::<()>();
+        // The lag may start the sync before anybody waits, so it fails only once both waiters are registered.
+        let sync = move || {
+            gate.recv().unwrap();
+            Err(error.clone())
+        };
+        let flusher = Flusher::start(LAG_MAX, Box::new(sync)).unwrap();
         let ticket = flusher.submit(|| ()).unwrap();
-        let (sender, receiver) = mpsc::channel();
-        for _ in 0..2 {
-            let sender = sender.clone();
+        let wait = || {
+            let (sender, receiver) = mpsc::channel();
             flusher.on_durable(ticket, Box::new(move |result| sender.send(result).unwrap()));
+            receiver
+        };
+        let waiters = [wait(), wait()];
+        gate_open.send(()).unwrap();
+        for waiter in waiters {
+            assert_eq!(waiter.recv().unwrap(), Err(broken.clone()));
         }
-        let first = receiver.recv().unwrap().unwrap_err();
-        let second = receiver.recv().unwrap().unwrap_err();
-        assert_eq!(first, broken);
-        // The second registration may have come before or after the death.
-        assert!(second == broken || matches!(second, EngineError::Dead { .. }));
+        assert_eq!(wait().recv().unwrap(), Err(EngineError::Dead { cause: broken.to_string() }));
         assert!(matches!(flusher.submit(|| ()), Err(EngineError::Dead { .. })));
         assert_eq!(flusher.durable(), Ticket::ZERO);
     }
