@@ -206,6 +206,7 @@ mod tests {
 
     const DEADLINE: Duration = Duration::from_secs(30);
     const LITTLE: Duration = Duration::from_millis(20);
+    const LONG_CHUNK_BYTES: usize = 4 * QUEUE_PIECES * PIECE_BYTES;
 
     #[tokio::test]
     async fn a_client_that_takes_nothing_loses_its_place() {
@@ -222,21 +223,25 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_slow_client_gets_everything_and_one_that_all_but_stops_loses_its_place() {
-        let wait = Duration::from_millis(200);
-        let chunk = || vec![7; 4 * QUEUE_PIECES * PIECE_BYTES];
-        for (pause, is_whole) in [(wait / 100, true), (2 * wait, false)] {
-            let streams = Streams::new(1, wait);
-            let turn = streams.turn().await.expect("a place");
-            let body = streams.body(turn, || Ok(()), move |sink| sink.send(chunk())).await.expect("a body");
-            let mut pieces = body.into_data_stream();
-            let mut taken = 0;
-            while let Some(Ok(piece)) = pieces.next().await {
-                taken += piece.len();
-                tokio::time::sleep(pause).await;
-            }
-            assert_eq!(taken == chunk().len(), is_whole, "{taken} bytes at {pause:?}");
-        }
+    async fn a_chunk_longer_than_the_queue_reaches_a_client_whole() {
+        let streams = Streams::new(1, DEADLINE);
+        let turn = streams.turn().await.expect("a place");
+        let body = streams.body(turn, || Ok(()), |sink| sink.send(vec![7; LONG_CHUNK_BYTES])).await.expect("a body");
+        let bytes = axum::body::to_bytes(body, LONG_CHUNK_BYTES).await.expect("all");
+        assert_eq!(bytes.len(), LONG_CHUNK_BYTES);
+    }
+
+    #[tokio::test]
+    async fn a_client_that_stops_within_a_chunk_loses_its_place() {
+        let streams = Streams::new(1, LITTLE);
+        let turn = streams.turn().await.expect("a place");
+        let body = streams.body(turn, || Ok(()), |sink| sink.send(vec![7; LONG_CHUNK_BYTES])).await.expect("a body");
+        let mut pieces = body.into_data_stream();
+        let first = pieces.next().await.expect("a piece").expect("its bytes");
+        assert_eq!(first.len(), PIECE_BYTES);
+        drop(streams.turn().await.expect("the place is free again"));
+        let rest = axum::body::to_bytes(Body::from_stream(pieces), LONG_CHUNK_BYTES).await;
+        assert!(rest.is_err(), "the answer looks whole");
     }
 
     #[tokio::test]
