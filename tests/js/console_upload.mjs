@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 
-import { screenshot } from './chromium.mjs';
+import { eventually, screenshot } from './chromium.mjs';
 import { button, downloaded, row, search, see, startDriver, studyMenu } from './console_driver.mjs';
 
 const [url, password, files, shots] = process.argv.slice(2);
@@ -18,6 +18,17 @@ async function upload(page, origin, control, name) {
 }
 
 const hasResult = (page, name, result) => row(page, name).getByText(result, { exact: true }).waitFor();
+
+/** A study is listed only after its quiet period, and the history is read once, so this searches until it is there. */
+async function openOnceRegistered(page, name) {
+  const timeline = page.locator('.timeline');
+  await eventually(async () => {
+    await search(page, name);
+    await button(page, name).click();
+    await timeline.or(page.getByText('No studies found')).waitFor();
+    assert(await timeline.isVisible(), `no study of ${name} is listed`);
+  });
+}
 
 async function uploadAndView() {
   const page = await signIn({ url, name: 'technologist', password }, 'en-US');
@@ -35,13 +46,11 @@ async function uploadAndView() {
   await hasResult(page, 'viewer.exe', 'Skipped: not an image');
 
   await page.goto(`${url}#/patients`);
-  await search(page, '测试甲');
-  await button(page, /测试\s*甲/).click();
+  await openOnceRegistered(page, '测试甲');
   const archive = await downloaded(page, await studyMenu(page, 'Download'));
   assert(archive.startsWith('PK') && archive.includes('DICOM/S0000001/I0000002'));
   await capture(page, 'download');
-  await search(page, '测试乙');
-  await button(page, /测试\s*乙/).click();
+  await openOnceRegistered(page, '测试乙');
   await button(page, 'Open').waitFor();
 
   // The viewer draws from a video element that is not in the document.

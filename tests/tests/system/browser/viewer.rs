@@ -57,7 +57,7 @@ fn the_console_uploads_and_downloads_and_the_viewer_plays_a_video() {
     forged.options.truncate(2);
     assert_eq!(forged.post("/dicom-web/studies", &json!({})).code(), "auth.csrf");
     let auditor = Client::new_user(&node, "auditor", &["--role", "privacy-officer"]);
-    let trail = auditor.post("/api/v1/audit/search", &json!({"user": "technologist"})).json();
+    let trail = auditor.post("/api/v1/audit/search?limit=500", &json!({"user": "technologist"})).json();
     for (action, study) in [("import", "2.25.1"), ("import", "2.25.2"), ("export", "2.25.2")] {
         let mut records = trail["items"].as_array().expect("records").iter();
         assert!(records.any(|it| it["action"] == action && it["study"] == study), "{action} of {study}: {trail:#}");
