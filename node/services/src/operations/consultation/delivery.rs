@@ -7,9 +7,10 @@ use tessera_api::{Error, Result};
 use tessera_archive::reports::consultation_report_uids;
 use tessera_base::internal::spawn_blocking;
 use tessera_base::say;
+use tessera_site::features::consultation::meetings::wire::MeetingEvent;
 use tessera_site::features::consultation::wire::{Annotation, Event, Person};
 use tessera_site::features::consultation::{
-    Case, ConsultationError, Identity, ReportFiler, ReportStatus, SignedReport,
+    Case, ConsultationError, Identity, IssuedReport, ReportFiler, ReportStatus, SignedReport,
 };
 use tessera_site::ports::ImageError;
 use tessera_site::{SiteError, catalogue};
@@ -17,7 +18,36 @@ use tessera_site::{SiteError, catalogue};
 use super::super::Operations;
 use crate::reporting::{Issued, Signer, Status};
 
+/// Who joined the case's meetings before the report was submitted, each once. A later meeting changes no issued version.
+fn attendees<'a>(case: &'a Case, report: &IssuedReport) -> Vec<&'a Person> {
+    let mut attendees: Vec<&Person> = Vec::new();
+    for entry in case.entries().take_while(|entry| entry.id != report.id) {
+        let (Event::Meeting(MeetingEvent::Joined(_)), Some(by)) = (&entry.event, &entry.by) else { continue };
+        let is_same = |person: &Person| person.is(&by.site, &by.user);
+        if !attendees.iter().any(|person| is_same(person)) {
+            let mut recorded = case.state.meeting.attendance.iter().map(|(person, _)| person);
+            attendees.extend(recorded.find(|person| is_same(person)));
+        }
+    }
+    attendees
+}
+
 impl Operations {
+    /// The request's question, and who discussed it in a meeting.
+    fn question_with_attendance(&self, case: &Case, report: &IssuedReport) -> String {
+        let request = &case.state.request;
+        let question = if request.is_in_house() { "" } else { request.question.as_str() };
+        let attendees = attendees(case, report);
+        // Earlier releases wrote the names into the advice, and such a version stays as its receivers have it.
+        let is_in_advice = |person: &&Person| report.report.text.advice.contains(&person.name);
+        if attendees.iter().all(is_in_advice) {
+            return question.to_owned();
+        }
+        let described = |person: &Person| format!("{}（{}）", person.name, self.site_name(&person.site));
+        let names = Vec::from_iter(attendees.into_iter().map(described)).join("、");
+        format!("{question}\n参加会议讨论：{names}").trim_start().to_owned()
+    }
+
     fn signer(&self, it: &Person) -> Signer {
         Signer { name: it.name.clone(), title: it.title, site_name: self.site_name(&it.site) }
     }
@@ -74,7 +104,7 @@ impl Operations {
             study_description: study.description.clone(),
             modality: study.modalities.first().cloned().unwrap_or_default(),
             accession: study.accession.clone(),
-            question: if request.is_in_house() { String::new() } else { request.question.clone() },
+            question: self.question_with_attendance(case, it),
             history: history.join("\n"),
             findings: it.report.text.findings.clone(),
             impression: it.report.text.impression.clone(),
