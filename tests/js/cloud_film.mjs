@@ -7,6 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually, isWatched, screenshot } from './chromium.mjs';
 import { button, closeDialog, confirmed, dialog, field, fieldError, go, row, search, see, startDriver, tab } from './console_driver.mjs';
+import { inFirstScreen } from './first_screen.mjs';
 import { greys, layoutFaults, openPhone, scan, touch, WECHAT } from './phone_driver.mjs';
 
 const [NAME, PATIENT, STUDY, OTHER_STUDY] = ['张试一', 'A-100', '2.25.37', '2.25.38'];
@@ -92,7 +93,9 @@ async function readReport({ url, code }) {
   await enterCode(page, ` ${code.replace(' ', '－').replace(/\d/g, digit => String.fromCharCode(0xff10 + Number(digit)))}\u3000`);
   await see(page, NAME);
   await page.reload();
-  await eventually(async () => assert.equal((await page.locator('.written p').textContent()).trim(), report));
+  const [, findings, impression] = report.split(/\s*(?:影像所见|诊断意见)：\n/);
+  await eventually(async () => assert.deepEqual(await page.locator('.written p').allTextContents(), [impression, findings]));
+  await inFirstScreen(page.getByText(NAME), page.getByText('检查日期'), page.getByText('医院', { exact: true }), page.getByText(impression));
   await eventually(async () => assert.deepEqual(await page.locator('.written td').allTextContents(), ['', '左侧', '右侧', '测试𬱖', '', '5 mm']));
   assert.equal(await page.evaluate(async () => (await document.fonts.load('1em Rare', '𬱖')).length), 1);
   await capture(page, 'report');

@@ -102,7 +102,7 @@ async function accept() {
   await field(page, "Patient's consent code").fill(code);
   await button(page, 'Submit code and open').click();
   // The report does not wait for the images.
-  await see(preview(page), '诊断意见：<b>建议随访</b>。');
+  await see(preview(page).locator('[data-section=impression]'), '<b>建议随访</b>。');
   read();
   await page.waitForFunction(() => document.querySelector('.thumbnails img')?.naturalWidth);
   await captureBoth(page, 'report');
@@ -172,7 +172,7 @@ async function ownReport() {
 
   await (await studyMenu(own, '报告')).click();
   await see(dialog(page), '甲状腺未见异常。');
-  assert.equal(await downloaded(page, button(page, '下载 PDF 报告')), PDF);
+  assert.equal(await downloaded(page, page.getByRole('link', { name: '下载 PDF 报告' })), PDF);
   await captureBoth(page, 'own-reports');
 
   const written = dialog(page).locator('article').filter({ hasText: '甲状腺未见异常。' });
@@ -203,7 +203,7 @@ async function alert() {
 async function outdatedCopy() {
   const page = await openPatient('doctor', EN);
   await order(page, 'CT-HEAD');
-  await see(preview(page), '诊断意见：未见异常。');
+  await see(preview(page).locator('[data-section=impression]'), '未见异常。');
   await button(page, 'Accept').click({ trial: true });
   await openViewer(page, button(page, 'Open images'), 'refreshed-viewer');
 }

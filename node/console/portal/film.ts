@@ -3,6 +3,7 @@ import { call, type Report, type Session, type Study } from './api';
 import { actionButton, button, card, type Child, el, IS_WECHAT, loaded, muted, show, warning } from './dom';
 import { formatAge, formatBytes, formatDate, formatExamination, formatName, formatTime, joined } from './format';
 import { imageCount, imagesOf } from './images';
+import { isAnswer, isHeaded, type Section, sectionsOf, withFiles } from './sections';
 import { accessLog, ExpertLinks } from './sharing';
 import { partsOf } from './tables';
 import { t, term, type TextKey } from './text';
@@ -45,12 +46,14 @@ export function showStudy(session: Session, study: Study, { path, leave, back, i
     report: () => [
       isRevised && el('p', 'warning', t('revised')),
       isExpert && el('p', 'note', t('expertNote', { time: formatTime(session.expires) })),
-      summary(study, !isExpert && !back, () => open('images')),
-      study.full_viewer && fullViewer(session.study),
-      study.incomplete && el('p', 'warning', t('lacksImages')),
+      summary(study),
       study.report_withdrawn && el('p', 'warning', t('reportWithdrawn')),
       new Set(study.reports.map(it => it.title + it.time)).size > 1 && muted(t('severalReports')),
-      ...(study.reports.length ? reports(study.reports, path, isExpert) : [card(muted(t('noReport')))]),
+      ...withFiles(study.reports).map(({ report, files }) => reportCard(report, files, path, isExpert)),
+      !study.reports.length && card(muted(t('noReport'))),
+      study.incomplete && el('p', 'warning', t('lacksImages')),
+      details(study, !isExpert && !back, () => open('images')),
+      study.full_viewer && fullViewer(session.study),
       ...(cards?.() ?? []),
       card(
         el('h2', '', t('originals')),
@@ -88,31 +91,23 @@ function video({ series, uid, description }: Study['videos'][number], path: stri
   return card(el('h2', '', description || t('videos')), player, muted(mark));
 }
 
-function summary(study: Study, showsExpiry: boolean, openImages: () => void): HTMLElement {
-  const facts: [TextKey, string][] = [
-    ['hospital', study.hospital],
-    ['examination', formatExamination(study)],
-    ['date', formatDate(study.study_date)],
-    ['accession', study.accession],
-    ['validUntil', showsExpiry ? formatTime(study.film_expires) : ''],
-  ];
-  const rows = facts.filter(([, value]) => value).flatMap(([key, value]) => [el('dt', 'muted', t(key)), el('dd', '', value)]);
-  const count = study.series.reduce((sum, series) => sum + imageCount(series), 0);
+function factList(facts: [TextKey, string][]): HTMLElement {
+  return el('dl', '', ...facts.filter(([, value]) => value).flatMap(([key, value]) => [el('dt', 'muted', t(key)), el('dd', '', value)]));
+}
+
+/** It is short, so that the impression follows on a phone's first screen. */
+function summary(study: Study): HTMLElement {
   return card(
     el('h2', '', joined([formatName(study.patient_name), term('sex', study.sex), formatAge(study.age)])),
-    el('dl', '', ...rows),
-    count > 0 && button(t('showImages', { count }), openImages, { class: 'primary' }),
+    factList([['examination', formatExamination(study)], ['date', formatDate(study.study_date)], ['hospital', study.hospital]]),
   );
 }
 
-/** A report's text and its PDF share a card. */
-function reports(all: Report[], path: string, isExpert: boolean): HTMLElement[] {
-  return all.flatMap(it => {
-    const same = all.filter(other => other.title === it.title && other.author === it.author && other.time === it.time);
-    const twin = same.length === 2 ? same.find(other => other.format !== it.format) : undefined;
-    if (twin && it.format === 'text') return [];
-    return [report(twin ? { ...it, text: twin.text } : it, path, isExpert)];
-  });
+function details(study: Study, showsExpiry: boolean, openImages: () => void): Child {
+  const count = study.series.reduce((sum, series) => sum + imageCount(series), 0);
+  const facts = factList([['accession', study.accession], ['validUntil', showsExpiry ? formatTime(study.film_expires) : '']]);
+  const parts = [count > 0 && button(t('showImages', { count }), openImages, { class: 'primary' }), facts.hasChildNodes() && facts];
+  return parts.some(Boolean) && card(...parts);
 }
 
 function written(text: string): HTMLElement {
@@ -123,21 +118,32 @@ function written(text: string): HTMLElement {
   ]));
 }
 
-function report({ uid, title, author, time, format, text }: Report, path: string, isExpert: boolean): HTMLElement {
+function part({ kind, text }: Section): HTMLElement {
+  return el('div', { 'data-section': kind }, isHeaded(kind) && el('h3', '', term('section', kind)), written(text));
+}
+
+/** The node sets a report without a file of its own as a PDF. */
+function reportCard(report: Report, files: Report[], path: string, isExpert: boolean): HTMLElement {
+  const { title, author, time, text } = report;
+  const sections = sectionsOf(text ?? '');
+  const answer = sections.filter(isAnswer);
+  const printable = files.length || !text ? files : [report];
   return card(
-    el('h2', '', title || t('report')),
-    muted(joined([formatName(author) || t('reportWithoutAuthor'), time])),
-    text && written(text),
-    format === 'pdf' || text ? download(t('savePdf'), `${path}/reports/${uid}`, isExpert) : muted(t('unreadableReport')),
+    muted(joined([title || t('report'), time && t('reportedAt', { time })])),
+    !!answer.length && el('div', 'answer stack', ...answer.map(part)),
+    ...sections.filter(section => !isAnswer(section)).map(part),
+    muted(formatName(author) ? t('writtenBy', { name: formatName(author) }) : t('reportWithoutAuthor')),
+    ...printable.map(file => download(t('savePdf'), `${path}/reports/${file.uid}`, isExpert, 'link')),
+    !printable.length && muted(t('unreadableReport')),
   );
 }
 
-function download(label: string, path: string, isExpert: boolean): HTMLElement {
+function download(label: string, path: string, isExpert: boolean, style = ''): HTMLElement {
   async function save(): Promise<void> {
     // The browser would hide the reason for a refused download.
     await call('GET', path.startsWith('archive/') ? 'archive/session' : 'session');
     el('a', { href: `api/${path}`, download: '' }).click();
   }
   const hint = IS_WECHAT && el('p', 'note', t(isExpert ? 'expertWeChatDownload' : 'weChatDownload'));
-  return el('div', 'stack', actionButton(label, save, ''), hint);
+  return el('div', 'stack', actionButton(label, save, style), hint);
 }

@@ -45,6 +45,8 @@ const TEXT = {
   expertNote: ['患者分享给您的检查，可查看至 {time}。', 'Shared by the patient. You can view it until {time}.'],
   showImages: ['查看影像（{count} 幅）', 'View the images ({count})'],
   lacksImages: ['本次检查的图像不完整，如有需要请联系医院。', 'Some images of this study are missing. Contact the hospital if you need them.'],
+  reportedAt: ['报告时间 {time}', 'Reported {time}'],
+  writtenBy: ['报告医师：{name}', 'Written by {name}'],
   reportWithoutAuthor: ['报告医师以文中签名为准', 'Author not recorded: see the signature'],
   severalReports: ['该检查有多份报告，较晚的报告可能更正了较早的报告，请全部查看。', 'This study has several reports. A later one may correct an earlier one, so read them all.'],
   reportWithdrawn: [
@@ -193,6 +195,14 @@ const TERMS = {
     waiting: ['申请已提交，等待医院受理。', 'Your request waits for the hospital to confirm it.'],
     confirmed: ['医院已受理。专家的报告签发后会显示在本页。', "The hospital has confirmed. The expert's report appears on this page once it is signed."],
     declined: ['医院未受理：{reason}', 'The hospital has declined: {reason}'],
+  },
+  section: {
+    critical: ['危急值', 'Critical finding'],
+    correction: ['更正原因', 'Reason for the correction'],
+    addendum: ['补充报告', 'Addendum'],
+    impression: ['诊断意见', 'Impression'],
+    advice: ['建议', 'Advice'],
+    findings: ['影像所见', 'Findings'],
   },
   sex: { M: ['男', 'male'], F: ['女', 'female'], O: ['', ''] },
   age: { Y: ['岁', 'years'], M: ['个月', 'months'], W: ['周', 'weeks'], D: ['天', 'days'] },

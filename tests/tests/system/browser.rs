@@ -547,11 +547,9 @@ fn browser_lists_only_the_open_patients_studies_as_priors() {
 
 #[test]
 fn the_console_reads_numbers_merges_drafts_and_fills_in_templates() {
-    for script in
-        ["js/editing.mjs", "js/remedies.mjs", "js/hanging.mjs", "js/screens.mjs", "js/tables.mjs", "js/wording.mjs"]
-    {
+    for script in ["editing", "remedies", "hanging", "screens", "sections", "tables", "wording"] {
         let mut check = Command::new("node");
-        check.arg(tests_folder().join(script));
+        check.arg(tests_folder().join(format!("js/{script}.mjs")));
         run(check).success();
     }
 }

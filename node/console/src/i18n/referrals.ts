@@ -14,6 +14,8 @@ export const REFERRAL_TEXT = {
   referralTo: ['Receiving hospital', '接收医院'],
   referralWanted: ['Department or examination', '转入科室或检查项目'],
   referralReason: ['Condition and reason', '病情及转诊原因'],
+  referralSentAt: ['Sent {time}', '发起时间 {time}'],
+  referralAnsweredAt: ['Answered {time}', '回复时间 {time}'],
   referralDate: ['Preferred date', '期望日期'],
   referralUrgencyHelp: ['In an emergency, telephone the hospital too.', '急诊转诊请同时电话联系接收医院。'],
   referralPhone: ['Contact telephone', '联系电话'],

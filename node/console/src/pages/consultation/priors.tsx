@@ -65,7 +65,8 @@ export function PriorReport({ of, history, study, label }: Props & { study: Stud
       <Button size="small" title={title} onClick={() => setOpen(true)}>{label}</Button>
       {isOpen && (
         <ReportsDialog
-          title={title}
+          title={studyOf(study)}
+          examination={{ date: study.study_date, hospital: study.holder_name }}
           query={{ study: study.study_uid }}
           notice={<><DifferingPriors of={of} among={[study]} /><NewerStudy uid={study.study_uid} history={history.studies} /></>}
           prepare={prepare}

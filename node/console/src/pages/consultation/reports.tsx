@@ -5,12 +5,13 @@ import { useAbilities } from '../../abilities';
 import type { Schema } from '../../api/client';
 import { type Case, caseAddress } from '../../api/consultation';
 import { Notice } from '../../components/feedback';
-import { ReportText } from '../../components/report_text';
+import { ReportView, sectionsFrom } from '../../components/report';
 import { formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { SignedOn } from '../displays/check';
 import { FilmDialog } from '../films/film_dialog';
+import { useFindingName } from './critical';
 import { Signature } from './signature';
 import { patientOf, usePersonName } from './summary';
 
@@ -18,9 +19,9 @@ type Report = Schema['CaseReport'];
 
 export const SECTIONS = [['findings', 'reportFindings'], ['impression', 'impression'], ['advice', 'advice']] as const;
 
+/** A text that is not issued yet. */
 export function ReportSections({ text }: { text: Schema['ReportText'] }) {
-  const { t } = useText();
-  return SECTIONS.map(([name, label]) => text[name] && <div key={name}><h3>{t(label)}</h3><ReportText text={text[name]} /></div>);
+  return <ReportView sections={sectionsFrom(text)} />;
 }
 
 export function Reports({ of }: { of: Case }) {
@@ -33,8 +34,8 @@ export function Reports({ of }: { of: Case }) {
         {of.reports.map((it, index) => (
           <li key={index}>
             {it.superseded
-              ? <details><summary><Heading of={it} /></summary><Content id={of.summary.id} of={it} /></details>
-              : <><Heading of={it} /><Content id={of.summary.id} of={it} /></>}
+              ? <details><summary><Tags of={it} /> <span className="muted">{t('reportedAt', { time: formatMinute(it.time) })}</span></summary><Version of={of} report={it} /></details>
+              : <Version of={of} report={it} />}
           </li>
         )).reverse()}
       </ol>
@@ -56,43 +57,52 @@ function Handout({ of: { summary, reports, studies: [study] } }: { of: Case }) {
   );
 }
 
-function Heading({ of: { version, status, signer, superseded, withdrawn, time } }: { of: Report }) {
+function Tags({ of: { version, status, signer, superseded, withdrawn } }: { of: Report }) {
   const { t, term } = useText();
   return (
-    <>
+    <span>
       {!!version && <strong>{t('versionNumber', { version })} </strong>}
-      <span className={`tag ${superseded || withdrawn ? 'plain' : signer ? 'good' : 'caution'}`}>{term('reportStatus', status)}</span>{' '}
+      <span className={`tag ${superseded || withdrawn || signer ? 'plain' : 'caution'}`}>{term('reportStatus', status)}</span>{' '}
       {withdrawn && <span className="tag alarm">{term('caseAlert', 'report-withdrawn')}</span>}{' '}
-      {superseded && <span className="tag alarm">{t('reportSuperseded')}</span>} <span className="muted">{formatMinute(time)}</span>
-    </>
+      {superseded && <span className="tag alarm">{t('reportSuperseded')}</span>}
+    </span>
   );
 }
 
-function Content({ id, of }: { id: string; of: Report }) {
+function Version({ of: { summary, studies: [study], critical }, report }: { of: Case; report: Report }) {
   const { t } = useText();
   const nameOf = usePersonName();
-  const address = (form: string) => caseAddress(id, `reports/${of.version}/${form}`);
+  const findingName = useFindingName();
+  const address = (form: string) => caseAddress(summary.id, `reports/${report.version}/${form}`);
+  const raised = critical.filter(finding => Date.parse(finding.raised) <= Date.parse(report.time));
+  const sections = sectionsFrom({
+    ...report.text,
+    critical: raised.map(finding => t('reportCriticalLine', { name: findingName(finding), text: finding.text })).join('\n'),
+    correction: report.reason,
+  });
+  // A superseded version has these in the line that unfolds it.
+  const heading = report.superseded ? {} : { time: formatMinute(report.time), tags: <Tags of={report} /> };
   return (
     <div className="stack tight report-version">
-      {of.withdrawn && <Notice type="warning" title={t('caseReportWithdrawn')} />}
-      {of.study_changed && <Notice type="warning" title={t('studyChangedSince')} />}
-      {of.reason && <div><h3>{t('correctionReason')}</h3><ReportText text={of.reason} /></div>}
-      <ReportSections text={of.text} />
-      <div className="muted">
-        <p>{t('writtenBy', { name: nameOf(of.author) })}</p>
-        {of.signer && <p>{t('signedBy', { name: nameOf(of.signer) })}</p>}
-        {of.filed && <p>{t('reportFiled')}</p>}
-      </div>
-      {of.display && <SignedOn display={of.display} />}
-      {!!of.version && of.signature && <Signature id={id} version={of.version} of={of.signature} />}
-      {!!of.version && (
-        <div className="row">
-          <Button size="small" type="primary" href={address('pdf')} download>{t('reportPdf')}</Button>
-          <Button size="small" href={address('page')} target="_blank">{t('print')}</Button>
-          <Button size="small" href={address('fhir')} download>FHIR</Button>
-          {of.filed && <Button size="small" href={address('dicom')} download>DICOM SR</Button>}
+      {report.withdrawn && <Notice type="warning" title={t('caseReportWithdrawn')} />}
+      {report.study_changed && <Notice type="warning" title={t('studyChangedSince')} />}
+      <ReportView examination={study && { date: study.study_date, hospital: study.holder_name }} sections={sections} {...heading}>
+        <div className="muted">
+          <p>{t('writtenBy', { name: nameOf(report.author) })}</p>
+          {report.signer && <p>{t('signedBy', { name: nameOf(report.signer) })}</p>}
+          {report.filed && <p>{t('reportFiled')}</p>}
         </div>
-      )}
+        {report.display && <SignedOn display={report.display} />}
+        {!!report.version && report.signature && <Signature id={summary.id} version={report.version} of={report.signature} />}
+        {!!report.version && (
+          <p className="report-links">
+            <a href={address('pdf')} download>{t('reportPdf')}</a>
+            <a href={address('page')} target="_blank">{t('print')}</a>
+            <a href={address('fhir')} download>FHIR</a>
+            {report.filed && <a href={address('dicom')} download>DICOM SR</a>}
+          </p>
+        )}
+      </ReportView>
     </div>
   );
 }

@@ -7,7 +7,7 @@ import { Field, FormDialog } from '../../components/form';
 import { StudyPicker } from '../../components/studies';
 import { halfWidth } from '../../format';
 import { useText } from '../../i18n';
-import { Standing } from '../reports/reading';
+import { Standing } from '../reports/documents';
 
 export interface IdentityTask {
   kind: 'accept' | 'keep' | 'correct' | 'move' | 'confirmId' | 'confirmName';
@@ -51,7 +51,7 @@ function KeptReports() {
   }
   const options = data?.map(it => ({
     value: it.sop_instance_uid,
-    label: <>{[it.title || t('report'), it.author, it.time].filter(Boolean).join(' · ')} <Standing of={it} /></>,
+    label: <>{[it.title || t('report'), it.author, it.time && t('reportedAt', { time: it.time })].filter(Boolean).join(' · ')} <Standing of={it} /></>,
   }));
   return (
     <>

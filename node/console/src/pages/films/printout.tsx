@@ -5,7 +5,7 @@ import { type ReactNode, useEffect, useRef } from 'react';
 import { api, call, type Schema } from '../../api/client';
 import { Failure, Notice } from '../../components/feedback';
 import { useText } from '../../i18n';
-import { pdfOf } from '../reports/reading';
+import { pdfOf } from '../reports/documents';
 
 /** Opens in a tab, so that the secrets need not be saved on the desk's computer. */
 export function Printout({ of: { link, url, code } }: { of: Schema['IssuedLink'] }): ReactNode {

@@ -1,16 +1,15 @@
 // The study that is open on the patient's page: its report, with thumbnails beside it.
 import { Button, Spin } from 'antd';
 import { useEffect, useState } from 'react';
-import { useNames } from '../../api/catalogue';
 import { isIncomplete, useTransferOf } from '../../api/transfers';
 import { Notice } from '../../components/feedback';
 import { Dialog } from '../../components/form';
+import { ExaminationLine } from '../../components/report';
 import { TransferProgress } from '../../components/transfer';
-import { formatDate } from '../../format';
 import { useText } from '../../i18n';
-import { Report } from '../reports/reading';
+import { StudyReports } from '../reports/documents';
 import { useCare } from './care';
-import { NewerStudy } from './newer';
+import { NewerStudy, useStudyName } from './newer';
 import { Opening } from './opening';
 import { usePersonText } from './person';
 import type { Preview } from './preview_state';
@@ -26,14 +25,13 @@ export function StudyPreview({ study, preview, onShow }: Props & { onShow: (othe
   const { studies } = useCare();
   const { t, term } = useText();
   const { inFull } = usePersonText();
-  const target = useTargets()(study);
-  const name = useNames().namesOf(study.assessment?.items ?? []) || study.description;
+  const name = useStudyName()(study);
   const { reports, closed, error, persons } = preview;
   return (
     <section className="patient-panel stack tight" aria-label={t('previewedStudy')}>
       <div>
-        <h2>{name ? `${formatDate(study.study_date)} ${name}` : target.title}</h2>
-        <p className="muted">{[study.site_name, ...persons.slice(0, 1).map(inFull)].join(' · ')}</p>
+        <h2>{name}</h2>
+        <ExaminationLine of={{ date: study.study_date, hospital: study.site_name }}><span className="muted">{persons.slice(0, 1).map(inFull)}</span></ExaminationLine>
       </div>
       <NewerStudy uid={study.study_uid} history={studies} onShow={onShow} />
       {study.identity_in_doubt && <Notice type="warning" title={t('studyInDoubt')} />}
@@ -47,10 +45,7 @@ export function StudyPreview({ study, preview, onShow }: Props & { onShow: (othe
         </>
       ) : !reports ? !error && <Spin /> : (
         <div className="preview">
-          <div>
-            {!reports.length && <Notice type="info" title={t('noReport')} />}
-            {reports.map(report => <Report key={report.sop_instance_uid} report={report} />)}
-          </div>
+          <StudyReports reports={reports} />
           {!error && <Thumbnails study={study} preview={preview} />}
         </div>
       )}

@@ -60,7 +60,13 @@ export function Incoming({ rows, onChanged }: ListProps) {
       />
       {open?.step === 'images' && <Fetching assignment={open.row} title={title} onClose={close} />}
       {open?.step === 'reports' && (
-        <ReportsDialog title={title} query={{ study: open.row.study_uid, purpose: 'quality-review' }} prepare={() => fetchStudy(open.row.id)} onClose={close} />
+        <ReportsDialog
+          title={open.row.modality}
+          examination={{ date: open.row.study_date, hospital: open.row.holder_name }}
+          query={{ study: open.row.study_uid, purpose: 'quality-review' }}
+          prepare={() => fetchStudy(open.row.id)}
+          onClose={close}
+        />
       )}
       {open?.step === 'score' && <ScoreDialog id={open.row.id} title={title} onChanged={onChanged} onClose={close} />}
       {open?.step === 'finding' && (

@@ -5,6 +5,7 @@ import { useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { useNames } from '../../api/catalogue';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
+import { useSiteNames } from '../../api/sites';
 import { GradeField, GradeTag, outsideItem, ResultTag } from '../../components/assessment';
 import { Failure } from '../../components/feedback';
 import { Dialog, Field, FormDialog } from '../../components/form';
@@ -58,6 +59,7 @@ export function StudyDialog({ first, onClose }: { first: Study; onClose: () => v
   const { may } = useAbilities();
   const { query, check, grade, changed } = useStudy(first);
   const study = query.data;
+  const siteName = useSiteNames().nameOf;
   const [step, setStep] = useState<'grade' | 'read' | 'attach' | 'map' | 'origin'>();
   const back = () => setStep(undefined);
   const title = `${formatName(study.patient_name) || study.patient_id} · ${formatDate(study.study_date)} ${study.description || study.modality}`;
@@ -81,7 +83,15 @@ export function StudyDialog({ first, onClose }: { first: Study; onClose: () => v
         <StudyResults study={study.study_uid} />
         <Grades grades={study.grades} />
       </div>
-      {step === 'read' && <ReportsDialog isOwn title={title} query={{ study: study.study_uid }} onClose={back} />}
+      {step === 'read' && (
+        <ReportsDialog
+          isOwn
+          title={`${formatName(study.patient_name) || study.patient_id} · ${study.description || study.modality}`}
+          examination={{ date: study.study_date, hospital: siteName(study.site) }}
+          query={{ study: study.study_uid }}
+          onClose={back}
+        />
+      )}
       {step === 'attach' && <AttachDialog study={study.study_uid} title={title} onAttached={query.refetch} onClose={back} />}
       {step === 'map' && (
         <MappingDialog subject={{ site: study.site, studies: [study.study_uid], items: study.items }} onMapped={query.refetch} onClose={back} />

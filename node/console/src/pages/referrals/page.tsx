@@ -5,18 +5,20 @@ import { useEffect, useRef, useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { useContacts } from '../../api/sites';
 import { Loaded, Notice } from '../../components/feedback';
+import { ExaminationLine } from '../../components/report';
 import { ReportText } from '../../components/report_text';
 import { formatDate, formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { useRoute } from '../../route';
 import { useSession } from '../../session/state';
 import { Fetching } from '../consultation/images';
+import { studyOf } from '../consultation/summary';
 import { PatientBanner } from '../patients/person';
 import { openViewer } from '../patients/viewer';
 import { ReportsDialog } from '../reports/reading';
 import { ReferralScreening } from '../screening/panels';
 import { Booking } from './booking';
-import { appointmentOf, isPressing, labelOf, POLL_MS, type Referral, REFERRALS, type Study, Tags, TelephonePatient } from './parts';
+import { appointmentOf, isPressing, POLL_MS, type Referral, REFERRALS, type Study, Tags, TelephonePatient } from './parts';
 import { Steps } from './steps';
 
 export function ReferralPage() {
@@ -60,7 +62,7 @@ function ReferralView({ of }: { of: Referral }) {
           <strong>{summary.by.site_name} → {summary.to_name} · {summary.wanted}</strong>
           <ReportText text={of.reason} />
           <p>{t('referralDate')} {formatDate(summary.date)}</p>
-          <p className="muted">{[summary.by.name, of.phone, formatMinute(summary.sent)].filter(Boolean).join(' · ')}</p>
+          <p className="muted">{[summary.by.name, of.phone, t('referralSentAt', { time: formatMinute(summary.sent) })].filter(Boolean).join(' · ')}</p>
           {summary.outgoing && of.consultation && <a href={`#/consultation/${of.consultation}`}>{t('referralCase')}</a>}
         </div>
       </Card>
@@ -81,7 +83,7 @@ function Answer({ of, isReplaced }: { of: Schema['ReferralStep']; isReplaced: bo
         <p className="written">{of.appointment ? appointmentOf(of.appointment) : of.text}</p>
         {of.state === 'completed' && !of.text && <p>{t('referralResultLost')}</p>}
         {of.advice && <><strong>{t('referralAdvice')}</strong><p className="written">{of.advice}</p></>}
-        <p className="muted">{of.by.name} · {of.by.site_name} · {formatMinute(of.time)}</p>
+        <p className="muted">{of.by.name} · {of.by.site_name} · {t('referralAnsweredAt', { time: formatMinute(of.time) })}</p>
       </div>
     </Card>
   );
@@ -104,19 +106,26 @@ function StudyRow({ of: { summary: { id, outgoing }, may_fetch }, study }: { of:
 
   const fetchWhole = () => call(api.POST('/consultations/{id}/fetches', { params: { path: { id } }, body: { study: study.study_uid } }));
   const isOpen = study.here || may_fetch;
+  const examination = { date: study.study_date, hospital: study.holder_name };
   // The letter's studies are the prior ones.
   const hereLabel = study.prior === outgoing ? 'referralOwnStudy' : 'referralHere';
   return (
     <>
       <div className="row">
-        <span>{labelOf(study)} · {study.holder_name}</span>
+        <ExaminationLine of={examination}>{studyOf(study)}</ExaminationLine>
         <span className="tag">{t(study.here ? hereLabel : isOpen ? 'referralNotHere' : 'referralAccessEnded')}</span>
         <Button size="small" type="primary" disabled={!isOpen} onClick={() => (study.here ? view() : setWanted('images'))}>{t('referralImages')}</Button>
         <Button size="small" disabled={!isOpen} onClick={() => setWanted('reports')}>{t('referralReports')}</Button>
       </div>
       {wanted === 'images' && <Fetching id={id} study={study} onViewable={view} />}
       {wanted === 'reports' && (
-        <ReportsDialog title={labelOf(study)} query={{ study: study.study_uid, purpose: 'consultation' }} prepare={study.here ? undefined : fetchWhole} onClose={() => setWanted(undefined)} />
+        <ReportsDialog
+          title={studyOf(study)}
+          examination={examination}
+          query={{ study: study.study_uid, purpose: 'consultation' }}
+          prepare={study.here ? undefined : fetchWhole}
+          onClose={() => setWanted(undefined)}
+        />
       )}
     </>
   );

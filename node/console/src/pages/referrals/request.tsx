@@ -8,6 +8,7 @@ import { useContacts, useSites } from '../../api/sites';
 import { Loaded, Notice } from '../../components/feedback';
 import { ActionForm, Dialog, Field, TextField } from '../../components/form';
 import { type Search, SearchBox } from '../../components/search_box';
+import { formatDate } from '../../format';
 import { useText } from '../../i18n';
 import { AgreementField } from '../consultation/request';
 import { PatientLabel } from '../patients/person';
@@ -45,9 +46,11 @@ export function Refer({ subject, initial }: Partial<Props>) {
 }
 
 export function ReferFromCase({ of }: { of: Case }) {
+  const { t } = useText();
   if (!of.outgoing || of.studies[0]?.withdrawn) return null;
   const report = of.reports.find(it => it.signer && !it.superseded && !it.withdrawn);
-  const reason = [report?.text.impression, report?.text.advice].filter(Boolean).join('\n');
+  const date = formatDate(of.studies[0]!.study_date);
+  const reason = report ? [`${t('examinedOn', { date })} ${of.studies[0]!.holder_name}`, report.text.impression, report.text.advice].filter(Boolean).join('\n') : '';
   return <Refer subject={{ consultation: of.summary.id }} initial={{ to: report?.signer?.site, reason, studies: of.studies.map(it => it.study_uid) }} />;
 }
 

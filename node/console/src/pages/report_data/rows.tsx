@@ -82,7 +82,7 @@ function Impressions({ of: { versions, outcome, warnings } }: { of: Row }) {
       {versions.filter(it => it === versions.at(-1) || it.version === outcome?.version).map(({ version, ...it }) => (
         <div key={version}>
           <p className="written">{it.withdrawn && <span className="tag alarm">{t('dataWithdrawn')}</span>} {it.impression}</p>
-          <p className="muted small">{t('dataVersion', { version })} · {it.signer.name} · {formatMinute(it.time)}</p>
+          <p className="muted small">{t('dataVersion', { version })} · {it.signer.name} · {t('reportedAt', { time: formatMinute(it.time) })}</p>
         </div>
       ))}
       {warnings.map(it => <span key={it} className="tag caution">{term('signedWarning', it)}</span>)}

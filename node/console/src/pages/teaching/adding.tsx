@@ -2,6 +2,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { AutoComplete, Button, Checkbox, Input, Radio, Select } from 'antd';
 import { useState } from 'react';
+import { type Kind, sectionsOf } from '../../../portal/sections';
 import { useAbilities } from '../../abilities';
 import { api, call, type Schema } from '../../api/client';
 import type { Case } from '../../api/consultation';
@@ -14,17 +15,15 @@ import { KeyImagesInput } from './key_images';
 type Content = Schema['TeachingContent'];
 type Values = Schema['TeachingHeading'] & Schema['TeachingAnswer'] & { history: string };
 
-const FINDINGS = /^\s*(?:影像所见|检查所见|影像表现|Findings)\s*[:：\n]/im;
-const IMPRESSION = /^\s*(?:诊断意见|影像诊断|诊断结论|印象|Impression|Conclusion)\s*[:：\n]/im;
-
 export function useDifficulties() {
   return useText().options('teachDifficulty').map(it => ({ ...it, value: Number(it.value) }));
 }
 
-/** A report without these headings goes whole into the findings. */
-function sectionsOf(report: string) {
-  const [findings = '', ...rest] = report.split(IMPRESSION);
-  return { findings: findings.split(FINDINGS).at(-1)!.trim(), diagnosis: rest.join('').trim() };
+/** A report that cannot be divided goes whole into the findings. */
+function answerFrom(report: string) {
+  const sections = sectionsOf(report);
+  const textOf = (...kinds: Kind[]) => sections.filter(section => kinds.includes(section.kind)).map(section => section.text).join('\n');
+  return { findings: textOf('findings') || textOf('other'), diagnosis: textOf('addendum', 'impression') };
 }
 
 interface FormProps {
@@ -80,7 +79,7 @@ export function AddToTeaching({ study, consultation, care, onClose }: Props) {
     if (content.answer.diagnosis || !study || !care) return content;
     const reports = await call(api.POST('/reports/search', { body: { study, patient: care.patient, purpose: care.purpose } }));
     const text = reports.find(it => it.standing === 'current' && it.text)?.text ?? '';
-    return { ...content, answer: { ...content.answer, ...sectionsOf(text) } };
+    return { ...content, answer: { ...content.answer, ...answerFrom(text) } };
   }
   const query = useQuery({ queryKey: ['teaching-form', source], queryFn: prefill });
   const save = (content: Content) => call(api.POST('/teaching/cases', { body: { source, content } })).then(refreshSession).then(() => setAdded(true));

@@ -6,6 +6,7 @@ import { api, BACKGROUND, call, problemOf, type Schema } from '../../api/client'
 import { useSites } from '../../api/sites';
 import { Failure, Loaded, Notice } from '../../components/feedback';
 import { ActionForm, Dialog, Field, TextField } from '../../components/form';
+import { ReportView, sectionsFrom } from '../../components/report';
 import { ReportText } from '../../components/report_text';
 import { openViewer } from '../../components/viewer_state';
 import { formatMinute } from '../../format';
@@ -100,7 +101,7 @@ function Comparison({ of: { card, answer, report, completed, images }, reload }:
   }
   const side = (title: TextKey, it: Schema['LearnerReport']) => (
     <Card size="small" title={t(title)} role="region" aria-label={t(title)}>
-      <div className="stack tight"><Section title="teachFindings" text={it.findings} /><Section title="teachDiagnosis" text={it.diagnosis} /></div>
+      <ReportView sections={sectionsFrom({ impression: it.diagnosis, findings: it.findings })} />
     </Card>
   );
   return (
