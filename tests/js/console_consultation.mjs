@@ -10,6 +10,7 @@ import {
   button, choose, chooseFile, closeDialog, confirmed, dialog, downloaded, field, fieldError, go, handle, menuCount, row, search, see, startDriver, studyMenu, submit, tab, task,
 } from './console_driver.mjs';
 import { pickByEverydayName, seenOnEveryScreen } from './critical_screens.mjs';
+import { inFirstScreen } from './first_screen.mjs';
 import { nextImage, viewed } from './reading_driver.mjs';
 import { fitsScreens, measure, readsOnPhone, secondScreen } from './reading_viewer.mjs';
 
@@ -121,6 +122,7 @@ async function material(resident, doctor) {
   await go(doctor, '会诊申请');
   await openCase(doctor, '需补充资料');
   await see(region(doctor, '讨论'), '有无外伤史？');
+  await inFirstScreen(doctor.getByRole('alert').getByText('有无外伤史？'), button(doctor, '补充资料'));
   await button(doctor, '补充资料').click();
   await field(doctor, '补充说明').fill('否认外伤史。');
   await button(doctor, '选择既往检查').click();
@@ -278,6 +280,7 @@ async function reading() {
   await handle(resident, 'Accept or decline');
   await see(resident, 'come once you accept');
   assert.doesNotMatch(await resident.locator('body').innerText(), /测试患者|气胸/);
+  await inFirstScreen(button(resident, 'Accept'));
   await button(resident, 'Accept').click();
   await see(resident, QUESTION);
   await awaitImage(resident, 1);
@@ -319,6 +322,7 @@ async function outputs(doctor) {
 
 async function correction(senior, doctor) {
   await button(senior, '更正报告').click();
+  await inFirstScreen(region(senior, '报告编辑').getByText('测试患者'), button(senior, '签发更正报告'));
   await eventually(async () => assert.equal(await field(senior, '建议').inputValue(), ADVICE));
   await field(senior, '影像所见').fill(FINDINGS.replace('70', '80'));
   await button(senior, '签发更正报告').click();
@@ -352,6 +356,7 @@ async function audit() {
   await region(senior, '阅片器').waitFor({ state: 'hidden' });
 
   await openCase(doctor, '新报告');
+  await inFirstScreen(...[IMPRESSION, ADVICE].map(text => region(doctor, '会诊报告').getByText(text).filter({ visible: true })));
   await see(region(doctor, '会诊过程记录'), '报告已查收');
   await see(region(doctor, '讨论'), /【关键图像.*mm$/);
   assert.equal(await region(doctor, '讨论').getByText('【关键图像').count(), 1);

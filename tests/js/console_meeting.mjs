@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { eventually, screenshot } from './chromium.mjs';
 import { button, choose, confirmed, field, go, see, startDriver, submit } from './console_driver.mjs';
+import { inFirstScreen } from './first_screen.mjs';
 import { nextImage } from './reading_driver.mjs';
 import { isComparison } from './reading_viewer.mjs';
 import { shownImages } from './viewer_driver.mjs';
@@ -193,6 +194,7 @@ async function meeting() {
   await rejoin(surgeon);
   await afterMeeting(doctor, reader, surgeon);
   await stall(doctor);
+  await opensOnReport(doctor);
 }
 
 async function remove(doctor, surgeon) {
@@ -215,6 +217,17 @@ async function stall(page) {
   await nextImage(page);
 }
 
+/** The requester finds the report, not the form for minutes. The attendance is in the issued report, and is no advice. */
+async function opensOnReport(doctor) {
+  await go(doctor, '会诊申请');
+  await open(doctor);
+  await inFirstScreen(doctor.getByRole('region', { name: '会诊报告' }).getByText('No surgery for now.'));
+  const printed = await doctor.evaluate(async id => (await fetch(`/api/v1/consultations/${id}/reports/1/page`)).text(), id);
+  const [attendance] = printed.match(/参加会议讨论：[^<]*/);
+  for (const name of ['测试乡医', '测试主任', '测试外科医师']) assert.equal(attendance.split(name).length, 2, `${name} is named once in ${attendance}`);
+  assert(!printed.includes('<h2>建议'));
+}
+
 /** The meeting ends while the surgeon's browser is offline. */
 async function afterMeeting(doctor, reader, surgeon) {
   const minute = (page, text) => field(page, '会议纪要').fill(text).then(() => button(page, '记入纪要').click());
@@ -224,7 +237,8 @@ async function afterMeeting(doctor, reader, surgeon) {
   await confirmed(doctor, button(doctor, '结束会议'));
   for (const text of ['Draft saved', 'Key image 1']) await see(reader, text);
   await eventually(async () => assert.equal(await field(reader, 'Impression').inputValue(), `测试外科医师: ${MINUTE}`));
-  await eventually(async () => assert.match(await field(reader, 'Advice').inputValue(), /测试外科医师/));
+  assert.equal(await field(reader, 'Advice').inputValue(), '');
+  await inFirstScreen(field(reader, 'Impression'), button(reader, 'Sign and issue'));
   await see(surgeon, '参与已结束');
   await eventually(async () => assert.equal(await surgeon.getByRole('timer').count(), 0));
   await surgeon.unroute('**/meeting');

@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { screenshot } from './chromium.mjs';
 import { button, choose, closeDialog, dialog, field, go, handle, row, search, see, startDriver, submit, task } from './console_driver.mjs';
+import { inFirstScreen } from './first_screen.mjs';
 import { nextImage, viewed } from './reading_driver.mjs';
 
 const [setupFile, shots, walk] = process.argv.slice(2);
@@ -145,7 +146,7 @@ async function report() {
   await field(page, '影像所见').fill('右肺上叶见结节，直径约 8 mm。');
   await field(page, '诊断意见').fill('右肺上叶结节，考虑炎性。');
   await field(page, '建议').fill(`${ADVICE}。`);
-  await see(page, `应于 ${DUE} 复查`);
+  await inFirstScreen(page.getByText(`应于 ${DUE} 复查`), button(page, '签发报告'));
   await field(page, '建议').fill(`${ADVICE}。${FURTHER}。`);
   await button(page, '签发报告').click();
   const further = dialog(page).getByRole('listitem').filter({ hasText: FURTHER });
@@ -153,6 +154,7 @@ async function report() {
   await button(further, '3个月内').click();
   await see(further, /应于 .* 复查/);
   await see(dialog(page), `${ADVICE}。${FURTHER}（3个月内复查）。`);
+  assert.equal(await dialog(page).locator('.ant-btn-dangerous, .ant-alert-warning, .ant-alert-error').count(), 0, 'correct advice is no warning');
   await screenshot(page, shots, 'pathway-due-date');
   await button(further, '无需提醒').click();
   await see(further, '不跟踪');

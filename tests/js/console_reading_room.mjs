@@ -7,8 +7,10 @@ import { readFileSync } from 'node:fs';
 import { eventually, screenshot } from './chromium.mjs';
 import { button, choose, enterCredentials, field, go, handle, row, see, startDriver, submit, task } from './console_driver.mjs';
 import { checkDisplay, listsDisplay } from './display_check.mjs';
+import { inFirstScreen } from './first_screen.mjs';
 import { nextImage, startReading, viewed, writeNormal } from './reading_driver.mjs';
 import { fitsScreen, keepsHalf, LAPTOP, shortcuts } from './reading_viewer.mjs';
+import { fillAuditQueue, reviewBox, signAuditQueue } from './signing.mjs';
 
 assert(process.argv[2], 'usage: node console_reading_room.mjs SETUP');
 const { accounts, shots, walk, patients, studies = [], count, left } = JSON.parse(readFileSync(process.argv[2], 'utf8'));
@@ -87,6 +89,7 @@ async function criticalFinding(resident, patient) {
   await enterCredentials(doctor, 'doctor0', accounts.doctor0.password);
   await see(banner(doctor), '责任医师：doctor0');
   await banner(doctor).getByRole('link', { name: '查看会诊' }).click();
+  await inFirstScreen(doctor.getByText('右侧大量气胸'), button(doctor, '确认知悉'));
   await button(doctor, '确认知悉').click();
   await submit(doctor, '确认知悉');
   await see(resident, /已于 .* 确认/);
@@ -155,9 +158,19 @@ async function criticalAndReturned() {
   await openAgain(senior, patient);
   await eventually(async () => assert.equal(await field(senior, '建议').inputValue(), ADVICE));
   await checkDisplay(senior, shots);
+  await reviewBox(senior).check();
   await button(senior, '签发报告').click();
   for (const text of ['正式报告', '签发时显示器检测合格']) await see(region(senior, '会诊报告'), text);
   await listsDisplay(senior, shots);
+}
+
+async function auditQueue() {
+  for (const [name, work] of [['resident', fillAuditQueue], ['senior', signAuditQueue]]) {
+    const page = await driver.open(accounts[name].url, { viewport: LAPTOP, locale: 'zh-CN', hasTouch: true });
+    await enterCredentials(page, name, accounts[name].password);
+    await work(page, shots);
+    await page.context().close();
+  }
 }
 
 /** F8 leaves a case unsigned, and it comes back with its draft. */
@@ -191,4 +204,4 @@ async function normalStudies() {
   }
 }
 
-await driver.run([{ registration, criticalAndReturned, normalStudies }[walk]]);
+await driver.run([{ registration, criticalAndReturned, auditQueue, normalStudies }[walk]]);

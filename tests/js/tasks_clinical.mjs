@@ -5,6 +5,7 @@ import { button, choose, closeDialog, dialog, field, handle, row, search, see, s
 import { entry, link, newTab, radio, region, study } from './demo_driver.mjs';
 import { checkDisplay } from './display_check.mjs';
 import { nextImage, viewed } from './reading_driver.mjs';
+import { reviewBox } from './signing.mjs';
 import { closeViewer, lightImage, lightMeasure } from './viewer_driver.mjs';
 
 export const OPTED_OUT = '000000198001010021';
@@ -153,6 +154,7 @@ export async function auditAndSign(page, check, demo) {
   await handle(page, '审核报告');
   await viewed(page, await nextImage(page));
   await checkDisplay(page, demo.shots);
+  await reviewBox(page).check();
   await button(page, '签发报告').click();
   await see(region(page, '会诊报告'), '签发时显示器检测合格');
   await check('signed');

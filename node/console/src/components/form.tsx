@@ -125,10 +125,14 @@ interface DialogProps {
   children: ReactNode;
 }
 
+/** The name of the patient whom a page is about. A dialog covers the page's heading, so its title repeats the name. */
+export const DialogPatient = createContext('');
+
 /** Only its close button and Cancel dismiss it, so a stray click or key loses nothing. */
-export function Dialog({ onClose, children, ...modal }: DialogProps) {
+export function Dialog({ title, onClose, children, ...modal }: DialogProps) {
+  const patient = useContext(DialogPatient);
   return (
-    <Modal open {...modal} footer={null} mask={{ closable: false }} keyboard={false} onCancel={onClose}>
+    <Modal open {...modal} title={title.includes(patient) ? title : `${title} · ${patient}`} footer={null} mask={{ closable: false }} keyboard={false} onCancel={onClose}>
       {children}
     </Modal>
   );

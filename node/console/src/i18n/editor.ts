@@ -5,6 +5,7 @@ export const EDITOR_TEXT = {
   writeOwnReport: ['Write the report', '书写报告'],
   signAndNext: ['Sign and next', '签发并下一例'],
   submitAndNext: ['Submit and next', '提交并下一例'],
+  reportReviewed: ['I have checked the images and the report of {name}', '已核对“{name}”的图像和报告'],
   returnReport: ['Return', '退回修改'],
   returnComment: ['What to revise', '修改意见'],
   returnHelp: [

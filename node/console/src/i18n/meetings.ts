@@ -62,6 +62,4 @@ export const MEETING_TEXT = {
   ],
   meetingPartOver: ['Your part has ended', '参与已结束'],
   meetingToReport: ["Insert the meeting's minutes and key images", '引用会议纪要和关键图像'],
-  meetingAttendee: ['{name} ({site})', '{name}（{site}）'],
-  meetingAttendedBy: ['Discussed in a meeting by: {names}', '参加讨论：{names}'],
 } as const satisfies Record<string, Entry>;

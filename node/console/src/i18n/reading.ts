@@ -12,7 +12,7 @@ export const READING_SCREEN_TEXT = {
   shortcutFocus: ['Switch between the report and the images', '在报告和图像之间切换'],
   shortcutPrior: ['Compare with each prior in turn', '依次对比既往检查'],
   shortcutNext: ['Open the next case; this one stays yours, with its draft', '打开下一例（本例及草稿仍保留在您名下）'],
-  shortcutSubmit: ["Submit or sign, like the editor's main button", '提交或签发（同编辑区的主按钮）'],
+  shortcutSubmit: ["Submit or sign, like the editor's main button. If the report is unchanged, tick its box with Space and press again", '提交或签发（同编辑区的主按钮）。未改动的报告，按空格勾选“已核对”后再按一次'],
   shortcutViewer: ['In the full viewer: list its own keys', '在专业阅片中：显示图像操作的快捷键'],
   displays: ['Display check', '显示器检测'],
   displayHere: ['This workstation', '本机显示器'],

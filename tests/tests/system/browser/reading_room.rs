@@ -19,7 +19,7 @@ const SIDE_PIXELS: u32 = 16;
 
 #[test]
 fn browser_takes_two_townships_studies_from_registration_to_signed_pdfs() {
-    read_studies(4);
+    read_studies(6);
 }
 
 #[test]
@@ -31,12 +31,17 @@ fn read_studies(count: usize) {
     let county = County::found(TOWNSHIPS);
     let bookings = register(&county, count);
     let studies = Vec::from_iter(bookings.iter().map(|it| &it.details));
-    let (critical, normal) = bookings.split_at(1);
+    let (critical, others) = bookings.split_at(1);
+    let (audited, normal) = others.split_at(2);
 
     // It is alone in the pool, because the resident would keep the next study reserved.
     county.scan(critical, SLICES, SIDE_PIXELS);
     county.await_pool(1);
     county.browse(WALKS, json!({"walk": "criticalAndReturned", "studies": studies}));
+
+    county.scan(audited, SLICES, SIDE_PIXELS);
+    county.await_pool(audited.len());
+    county.browse(WALKS, json!({"walk": "auditQueue", "studies": studies}));
 
     county.scan(normal, SLICES, SIDE_PIXELS);
     county.await_pool(normal.len());
@@ -52,6 +57,9 @@ fn read_studies(count: usize) {
         assert_eq!(list(&listed["items"]).iter().filter(|it| it["is_reported"] == true).count(), count / TOWNSHIPS);
     }
     has_signed_pdf(&county, &critical[0], 3, &["危急值", "右侧大量气胸", "胸腔闭式引流", "测试住院医"]);
+    for booking in audited {
+        has_signed_pdf(&county, booking, 2, &["右肺上叶结节", "测试住院医"]);
+    }
     for booking in normal {
         has_signed_pdf(&county, booking, 1, &["未见明显异常"]);
     }

@@ -45,9 +45,9 @@ export function AdviceList({ id, draft, text, disabled }: { id: string; draft: D
   // A note's position holds only for the text that was reviewed.
   const isOutdated = asked !== text || isPlaceholderData;
   return (
-    <ul className="advice-list" aria-label={t('adviceList')}>
+    <ul className="advice-list" aria-label={t('adviceList')} tabIndex={0}>
       {review.items.map((advice, index) => (
-        <AdviceRow key={index} advice={advice} disabled={disabled || isOutdated} onNote={note => draft.edit(withNote(review.text, advice, note))} />
+        <AdviceRow key={index} advice={advice} disabled={disabled || isOutdated} onNote={note => draft.amend(withNote(review.text, advice, note))} />
       ))}
     </ul>
   );

@@ -14,7 +14,7 @@ import { useSession } from '../../session/state';
 import { DoctorState, useDoctors, useOpening } from '../critical/doctor';
 import { useChanges } from './changes';
 import { searchFindings } from './finding_search';
-import { Countdown, patientOf, usePersonName } from './summary';
+import { Countdown, usePersonName } from './summary';
 
 type Finding = Schema['CriticalAlert'];
 type Raised = { code: string; text: string };
@@ -36,8 +36,7 @@ export function useFindingName() {
 
 export function RaiseDialog({ of, onClose }: Props) {
   const [{ term }, take] = [useText(), useStep(of.summary.id)];
-  const title = `${term('caseStep', 'critical')} · ${patientOf(of.summary)}`;
-  return <RaiseForm title={title} submit="alertRequester" raise={values => take({ action: 'critical', ...values })} onClose={onClose} />;
+  return <RaiseForm title={term('caseStep', 'critical')} submit="alertRequester" raise={values => take({ action: 'critical', ...values })} onClose={onClose} />;
 }
 
 interface RaiseProps {
@@ -112,7 +111,7 @@ function AcknowledgeDialog({ of, finding, onClose }: Props & { finding: Finding 
   const take = useStep(of.summary.id);
   const send = ({ note }: { note?: string }) => take({ action: 'acknowledge', finding: finding.id, note }).then(onClose);
   return (
-    <FormDialog title={`${useFindingName()(finding)} · ${patientOf(of.summary)}`} submit="acknowledge" danger action={send} onCancel={onClose}>
+    <FormDialog title={useFindingName()(finding)} submit="acknowledge" action={send} onCancel={onClose}>
       <p className="quoted form-note">{finding.text}</p>
       <TextField name="note" label="measuresTaken" extra={t('acknowledgeAs', { name: user.display_name || user.name })} charsMax={2000} />
     </FormDialog>

@@ -10,7 +10,7 @@ import { ActionForm, Field, TextField } from '../../components/form';
 import { formatDate, formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { type Show, useIsViewable } from './images';
-import { studyOf, usePersonName } from './summary';
+import { patientOf, studyOf, usePersonName } from './summary';
 
 type Values = Schema['KeyImage'] & { text?: string; hasImage?: boolean };
 
@@ -31,15 +31,15 @@ export function Discussion({ of, show }: { of: Case; show: Show }) {
   }
 
   return (
-    <Card size="small" role="region" aria-label={t('discussion')} title={t('discussion')}>
+    <Card size="small" role="region" aria-label={t('discussion')} title={`${t('discussion')} · ${patientOf(of.summary)}`}>
       <div className="stack">
         {!notes.length ? <p className="muted">{t('noNotes')}</p> : (
           <ol className="entries">
             {notes.map(({ kind, by, time, text, recorded, key_image: image }, index) => (
               <li key={index}>
                 <p className="muted small">{[by && nameOf(by), formatMinute(time)].filter(Boolean).join(' · ')}</p>
-                {kind !== 'note' && <span className="tag caution">{term('caseEvent', kind)}</span>}
-                {recorded && !image && <span className="tag caution">{t('noteRecorded')}</span>}
+                {kind !== 'note' && <span className="tag plain">{term('caseEvent', kind)}</span>}
+                {recorded && !image && <span className="tag plain">{t('noteRecorded')}</span>}
                 <p className="written">{image ? text?.replace(/^【关键图像 第1帧/, '【关键图像') : text}</p>
                 {image && <Button size="small" disabled={!isViewable(image.study_uid)} onClick={() => show([image.study_uid], image)}>{t('showKeyImage')}</Button>}
               </li>

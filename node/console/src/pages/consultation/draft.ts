@@ -35,6 +35,8 @@ export class Draft {
   state: State;
   private listeners = new Set<() => void>();
   isActive = false;
+  /** How often the author has written in it. */
+  edits = 0;
   /** Inserts the template whose fields are being filled in, so that leaving the case does not lose them. */
   insertPending?: () => void;
   private timer?: number;
@@ -67,6 +69,12 @@ export class Draft {
   }
 
   edit(changed: Partial<Text>) {
+    this.edits++;
+    this.amend(changed);
+  }
+
+  /** A change that does not show that the author has read the report. */
+  amend(changed: Partial<Text>) {
     this.set({ text: { ...this.state.text, ...changed } });
     if (this.timer === undefined) this.schedule(DELAY_MS);
   }

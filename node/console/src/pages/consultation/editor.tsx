@@ -1,11 +1,11 @@
 // Writes, audits or corrects a report, or gives a panel member's opinion.
 import { useMutation, useQueryClient } from '@tanstack/react-query';
 import { Alert, Button, Card, Form, Input } from 'antd';
-import { type ReactNode, useEffect, useId, useLayoutEffect, useState } from 'react';
+import { useEffect, useId, useLayoutEffect, useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
 import { type Case, caseKey, isOpenAssignment, useStep } from '../../api/consultation';
-import { Failure, Notice } from '../../components/feedback';
-import { Dialog, FormDialog, TextField } from '../../components/form';
+import { Failure } from '../../components/feedback';
+import { FormDialog, TextField } from '../../components/form';
 import { ReportText } from '../../components/report_text';
 import { announceAdvice } from '../../components/signed_advice';
 import { type TextKey, useText } from '../../i18n';
@@ -13,15 +13,16 @@ import { DisplayWarning } from '../displays/check';
 import { workstationOf } from '../displays/workstation';
 import { AdviceList, isAboutAdvice, reviewAdvice } from './advice';
 import { useChecks } from './checks';
-import { RaiseDialog } from './critical';
-import { type Draft, isConflict, storedDraft, type Text, useDraft, useHasUnsavedDraft } from './draft';
+import { type Draft, isConflict, storedDraft, useDraft, useHasUnsavedDraft } from './draft';
 import { FromMeeting } from './meeting/report';
 import { ReportSections, SECTIONS } from './reports';
+import { useReview } from './review';
 import { Conflict, ReturnComment, Revisions } from './revisions';
 import { useShortcut } from './shortcuts';
 import { useImageWindow } from './stage';
 import { patientOf } from './summary';
 import { CHARS_MAX, Templates } from './templates';
+import { type Side, sideOf, Warnings } from './warnings';
 
 type Task = 'preliminary' | 'final' | 'audit' | 'opinion' | 'correction' | 'late';
 
@@ -62,7 +63,7 @@ export function Writing({ of, onSigned }: Props) {
 
   if (isOpen) return <Editor of={of} task={task} onClose={close} onSigned={onSigned} />;
   const mayOpen = task === 'correction' || (task === 'late' && finished !== of.summary.own?.number);
-  return <>{mayOpen && <div><Button onClick={() => setOpen(true)}>{term('writingTask', task)}</Button></div>}<Revisions of={of} isOpen /></>;
+  return mayOpen && <div><Button onClick={() => setOpen(true)}>{term('writingTask', task)}</Button></div>;
 }
 
 function Editor({ of, task, onClose, onSigned }: Props & { task?: Task; onClose: () => void }) {
@@ -74,14 +75,19 @@ function Editor({ of, task, onClose, onSigned }: Props & { task?: Task; onClose:
   const [isFilling, setFilling] = useState(false);
   const [warnings, setWarnings] = useState<Schema['ReportWarning'][]>();
   const [hasNewWarnings, setHasNewWarnings] = useState(false);
-  const submit = useSubmission(id, draft, (found, areNew = false) => {
+  const [clickedSide, setClickedSide] = useState<Side>();
+  const submit = useSubmission(id, draft, (found, areNew = false, side) => {
     setWarnings(found);
     setHasNewWarnings(areNew);
+    setClickedSide(side);
   }, onClose);
+  // A correction needs its reason typed.
+  const review = useReview(of.summary, draft, !!task && task !== 'correction');
   const values = { advice: '', ...text, reason };
   const required = { findings: task !== 'opinion', impression: true, advice: false, reason: task === 'correction' };
   const isMissing = (name: keyof typeof required) => required[name] && !values[name].trim();
-  const send = (confirmed: boolean, next?: () => void) => submit.mutate({ body: { text, reason: required.reason ? reason : '', confirmed }, seen: confirmed ? warnings : undefined, next });
+  const send = (confirmed: boolean, next?: () => void, side?: Side) =>
+    submit.mutate({ body: { text, reason: required.reason ? reason : '', confirmed }, seen: confirmed ? warnings : undefined, next, side });
   const field = (name: keyof typeof required, label: TextKey, onChange: (value: string) => void) => (
     <Section key={name} {...{ label, onChange }} value={values[name]} charsMax={CHARS_MAX[name]} rows={ROWS[name]}
       required={required[name]} isMissing={isChecked && isMissing(name)} readOnly={!task || submit.isPending} />
@@ -91,9 +97,10 @@ function Editor({ of, task, onClose, onSigned }: Props & { task?: Task; onClose:
     if (hasNothingToKeep) onClose();
   }, [hasNothingToKeep]);
 
-  function check(next?: () => void) {
+  function check(next?: () => void, side?: Side) {
+    if (review.isAwaited) return review.focus();
     setChecked(true);
-    if (!(['findings', 'impression', 'reason'] as const).some(isMissing)) send(false, next);
+    if (!(['findings', 'impression', 'reason'] as const).some(isMissing)) send(false, next, side);
   }
 
   function discard() {
@@ -108,9 +115,9 @@ function Editor({ of, task, onClose, onSigned }: Props & { task?: Task; onClose:
   const view = useImageWindow();
   const advice = task && SIGNING.includes(task) && <AdviceList id={id} draft={draft} text={text} disabled={submit.isPending} />;
   useShortcut('Ctrl+F9', task && !isFilling && !hasConflict && !submit.isPending ? () => check(hasNext ? onSigned : undefined) : undefined);
-  const title = task ? <span title={term('writingHelp', task)}>{term('writingTask', task)}</span> : t('reportEditor');
+  const title = <span title={task && term('writingHelp', task)}>{task ? term('writingTask', task) : t('reportEditor')} · {patientOf(of.summary)}</span>;
   return (
-    <Card size="small" role="region" aria-label={t('reportEditor')} title={title} extra={<span role="status" className="muted">{status}</span>}>
+    <Card size="small" className="editor-card" role="region" aria-label={t('reportEditor')} title={title} extra={<span role="status" className="muted">{status}</span>}>
       <div className="editor">
         {!task && <Alert type="warning" showIcon title={t('writingEnded')} />}
         {isAssigned ? <><ReturnComment of={of} draft={draft} disabled={submit.isPending} /><Revisions of={of} isOpen={false} /></> : task && <p className="muted small">{term('writingHelp', task)}</p>}
@@ -124,21 +131,31 @@ function Editor({ of, task, onClose, onSigned }: Props & { task?: Task; onClose:
             {setAside && <details><summary>{t('textSetAside')}</summary><ReportSections text={setAside} /></details>}
             {task && !hasConflict && <Failure error={error} />}
             {!warnings && !!submit.error && !isConflict(submit.error) && <Failure error={submit.error} />}
-            <div className="row editor-actions" hidden={hasConflict}>
+            <div className="editor-actions" hidden={hasConflict}>
+              {!warnings && !hasConflict && advice}
               {task && SIGNING.includes(task) && <DisplayWarning id={id} view={view} />}
-              {hasNext && <Button type="primary" disabled={submit.isPending} onClick={() => check(onSigned)}>{t(of.summary.own?.signs ? 'signAndNext' : 'submitAndNext')}</Button>}
-              {task && <Button type={hasNext ? 'default' : 'primary'} loading={submit.isPending} onClick={() => check()}>{t(SUBMIT[task])}</Button>}
-              {of.actions.includes('return') && <Return id={id} draft={draft} onReturned={discard} />}
-              {(task === 'correction' || !task) && <Button onClick={task ? onClose : discard}>{t('closeEditor')}</Button>}
+              {review.box}
+              <div className="row">
+                {hasNext && (
+                  <Button type="primary" disabled={submit.isPending || review.isAwaited} onClick={click => check(onSigned, sideOf(click))}>
+                    {t(of.summary.own?.signs ? 'signAndNext' : 'submitAndNext')}
+                  </Button>
+                )}
+                {task && (
+                  <Button type={hasNext ? 'default' : 'primary'} disabled={review.isAwaited} loading={submit.isPending} onClick={click => check(undefined, sideOf(click))}>
+                    {t(SUBMIT[task])}
+                  </Button>
+                )}
+                {of.actions.includes('return') && <Return id={id} draft={draft} onReturned={discard} />}
+                {(task === 'correction' || !task) && <Button onClick={task ? onClose : discard}>{t('closeEditor')}</Button>}
+              </div>
             </div>
-            {/* Below the buttons, so that they do not move while the signer aims at one. */}
-            {!warnings && !hasConflict && advice}
           </Form>
         )}
       </div>
       {warnings && (
-        <Warnings of={of} text={text} warnings={warnings} advice={advice} areNew={hasNewWarnings} error={submit.error} isPending={submit.isPending}
-          onConfirm={() => send(true, submit.variables?.next)} onBack={() => setWarnings(undefined)} />
+        <Warnings of={of} text={text} warnings={warnings} advice={advice} areNew={hasNewWarnings} clickedSide={clickedSide} error={submit.error} isPending={submit.isPending}
+          onConfirm={side => send(true, submit.variables?.next, side)} onBack={() => setWarnings(undefined)} />
       )}
     </Card>
   );
@@ -168,22 +185,31 @@ function Return({ id, draft, onReturned }: { id: string; draft: Draft; onReturne
   );
 }
 
-function useSubmission(id: string, draft: Draft, onWarnings: (warnings?: Schema['ReportWarning'][], areNew?: boolean) => void, onSubmitted: () => void) {
+interface Submission {
+  body: Schema['ReportSubmission'];
+  /** The warnings that the user confirms. */
+  seen?: Schema['ReportWarning'][];
+  next?: () => void;
+  /** Where the user has clicked. */
+  side?: Side;
+}
+
+function useSubmission(id: string, draft: Draft, onWarnings: (warnings?: Schema['ReportWarning'][], areNew?: boolean, side?: Side) => void, onSubmitted: () => void) {
   const [client, check, view] = [useQueryClient(), useChecks(id), useImageWindow()];
   return useMutation({
-    async mutationFn({ body, seen, next }: { body: Schema['ReportSubmission']; seen?: Schema['ReportWarning'][]; next?: () => void }) {
+    async mutationFn({ body, seen, next, side }: Submission) {
       // A save that arrived after the report would begin the draft of a correction.
       await draft.flush();
       const { items: advice } = await reviewAdvice(id, body.text);
       // Advice with a date, or that is not tracked, costs no click.
       const asksForDate = !body.confirmed && advice.some(({ fate }) => fate === 'undated');
       const found = await check({ ...body, confirmed: body.confirmed || asksForDate });
-      if (asksForDate) return onWarnings(found);
+      if (asksForDate) return onWarnings(found, false, side);
       // A confirmation covers only the warnings that were on the screen.
-      if (found.some(it => !seen?.some(({ message }) => message === it.message))) return onWarnings(found, !!seen);
+      if (found.some(it => !seen?.some(({ message }) => message === it.message))) return onWarnings(found, !!seen, side);
       const params = { path: { id }, query: { revision: draft.state.revision } };
       const outcome = await call(api.POST('/consultations/{id}/submissions', { params, body: { report: body, workstation: workstationOf(view) } }));
-      if (!outcome.submitted) return onWarnings(outcome.warnings.filter(warning => !isAboutAdvice(warning)));
+      if (!outcome.submitted) return onWarnings(outcome.warnings.filter(warning => !isAboutAdvice(warning)), false, side);
       announceAdvice(advice);
       draft.abandon();
       onSubmitted();
@@ -227,45 +253,5 @@ function Section({ label, value, rows, charsMax, required, isMissing, readOnly, 
         className={/\S(\t| {2}|\u3000)/.test(value) ? 'fixed-pitch' : undefined} />
       <ReportText text={value} onlyTables />
     </Form.Item>
-  );
-}
-
-interface WarningsProps {
-  of: Case;
-  text: Text;
-  /** Empty if only advice without a date has opened the dialog. */
-  warnings: Schema['ReportWarning'][];
-  advice: ReactNode;
-  /** One of them arose while the dialog was open. */
-  areNew: boolean;
-  error: unknown;
-  isPending: boolean;
-  onConfirm: () => void;
-  onBack: () => void;
-}
-
-function Warnings({ of, text, warnings, advice, areNew, error, isPending, onConfirm, onBack }: WarningsProps) {
-  const { t, language } = useText();
-  const [isRaising, setRaising] = useState(false);
-  const mayRaise = of.actions.includes('critical') && warnings.some(it => it.kind === 'critical');
-  const hasWarnings = warnings.length > 0;
-  // Back to the report, because raising a finding outdates these warnings.
-  if (isRaising) return <RaiseDialog of={of} onClose={onBack} />;
-  return (
-    <Dialog title={patientOf(of.summary)} width={640} onClose={onBack}>
-      <div className="stack">
-        {hasWarnings
-          ? <Notice type="warning" title={t(areNew ? 'checkReportAgain' : 'checkReport')} lines={warnings.map(it => (language === 'zh' ? it.message_zh : it.message))} />
-          : <Notice type="info" title={t('adviceAsk')} />}
-        {advice}
-        <ReportSections text={text} />
-        <Failure error={error} />
-        <div className="row">
-          {mayRaise && <Button type="primary" danger disabled={isPending} onClick={() => setRaising(true)}>{t('directRaise')}</Button>}
-          <Button type={hasWarnings ? 'primary' : 'default'} onClick={onBack}>{t('backToReport')}</Button>
-          <Button type={hasWarnings ? 'default' : 'primary'} danger={hasWarnings} loading={isPending} onClick={onConfirm}>{t('submitAnyway')}</Button>
-        </div>
-      </div>
-    </Dialog>
   );
 }

@@ -11,7 +11,13 @@ const RETRIES_MAX = 100;
 
 const isLoaded = (next?: Schema['NextCase']) => !!next?.studies.length && !next.awaits_prior;
 
+let chosenByNode: string | null | undefined;
+
+/** Whether the case came as the next one of a queue, so that the user did not pick its patient. */
+export const wasChosenByNode = (id: string) => id === chosenByNode;
+
 export function openCase(next?: Schema['NextCase']) {
+  chosenByNode = next?.id;
   window.location.hash = `#/${next?.id ? caseRoute(next.id) : 'worklist'}`;
 }
 

@@ -1,12 +1,12 @@
 // One case: its images beside the editor, and its reports, discussion and timeline.
 import { useMutation, useQuery } from '@tanstack/react-query';
 import { Alert, Button, Card } from 'antd';
-import { useEffect, useMemo, useRef, useState } from 'react';
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'react';
 import { api, BACKGROUND, call } from '../../api/client';
 import { type Case, caseKey, isOpenAssignment, useStep } from '../../api/consultation';
 import { useContacts } from '../../api/sites';
 import { Failure, Loaded, Notice } from '../../components/feedback';
-import { formatDate } from '../../format';
+import { DialogPatient } from '../../components/form';
 import { useText } from '../../i18n';
 import { useRoute } from '../../route';
 import { useSession } from '../../session/state';
@@ -19,7 +19,7 @@ import { useIsVisible } from './changes';
 import { CriticalFindings } from './critical';
 import { Discussion } from './discussion';
 import { Writing } from './editor';
-import { PinnedEvidence } from './evidence';
+import { Heading } from './heading';
 import { useCaseHistory } from './history';
 import { Doubt } from './identity';
 import { CorrectWithImages, Images, ImageTools, type Show, type ShownPlace, useIsViewable, type View } from './images';
@@ -32,11 +32,12 @@ import { useNextCase } from './next';
 import './page.css';
 import { DifferingPriors, PriorBar } from './priors';
 import { Reports } from './reports';
+import { Revisions } from './revisions';
 import { Assignments, Vacancies } from './routing';
 import { switchFocus, useShortcut, useShortcutsIn } from './shortcuts';
 import { useHasSecondScreen } from './stage';
-import { Steps } from './steps';
-import { Deadlines, isOwnReading, patientOf, StateTags, studyOf, UrgencyTag } from './summary';
+import { MaterialWanted } from './steps';
+import { patientOf } from './summary';
 import { CaseTimeline } from './timeline';
 import { hasViewed } from './viewed';
 
@@ -47,7 +48,12 @@ const NEWS = ['corrected', 'study-changed'] as const;
 export function CasePage() {
   const id = useRoute().split('/')[1] ?? '';
   const query = useQuery({ queryKey: caseKey(id), queryFn: () => call(api.GET('/consultations/{id}', { params: { path: { id } }, ...BACKGROUND })) });
-  return <Loaded query={query}>{of => (of.outline ? <Outline key={id} of={of} /> : <CaseView key={id} of={of} />)}</Loaded>;
+  useLayoutEffect(() => void window.scrollTo(0, 0), [id]);
+  return (
+    <Loaded query={query}>
+      {of => <DialogPatient key={id} value={patientOf(of.summary)}>{of.outline ? <Outline of={of} /> : <CaseView of={of} />}</DialogPatient>}
+    </Loaded>
+  );
 }
 
 /** All that a hospital which routing has picked knows until its expert accepts. */
@@ -106,6 +112,15 @@ function CaseView({ of }: { of: Case }) {
   useShortcut('F2', switchFocus);
   useShortcut('F8', next?.open);
   const hasImages = view?.uids.every(isViewable);
+  const isAssigned = isOpenAssignment(of.summary.own);
+  // Whoever has nothing to write has come for the signed report.
+  const isAnswered = !isAssigned && of.reports.some(report => report.signer);
+  const brief = (
+    <div className="case-brief stack tight">
+      <Question of={of} />
+      {history.isReader && <PriorBar of={of} history={history} />}
+    </div>
+  );
   return (
     <div className={hasImages ? `case reading ${hasSecondScreen ? 'apart' : ''}` : 'case'}>
       <Heading of={of} />
@@ -114,6 +129,7 @@ function CaseView({ of }: { of: Case }) {
         {of.summary.alerts.includes('critical-undelivered') && <Notice type="error" title={withContacts(t('criticalUndelivered'), [of.summary.requester.site])} />}
         <CriticalFindings of={of} />
         <Doubt of={of} />
+        <MaterialWanted of={of} />
         <News of={of} />
         <MinutesAfterSigning record={meeting.record} />
         <Vacancies of={of} />
@@ -125,49 +141,31 @@ function CaseView({ of }: { of: Case }) {
       </div>
       {view && hasImages && <Images {...{ of, view, marks, isLight, placeRef }} next={next?.studies} />}
       <div className="case-side">
-        <div className="case-brief stack tight">
-          <Question of={of} />
-          {history.isReader && <PriorBar of={of} history={history} />}
+        <div className="case-lead stack">
+          {!isAnswered && brief}
+          {view && hasImages && (
+            <ImageTools {...{ of, view, marks, isLight, show }} onSwitch={needsOhif ? undefined : switchViewer} onClose={() => setView('hidden')} />
+          )}
+          <MeetingCard {...{ of, meeting, show }} />
+          <CorrectWithImages of={of} />
+          <Writing of={of} onSigned={next?.open} />
+          {!isAssigned && <Reports of={of} />}
+          <div className="row case-offers"><ReferFromCase of={of} /><TeachFromCase of={of} /></div>
         </div>
-        {view && hasImages && (
-          <ImageTools {...{ of, view, marks, isLight, show }} onSwitch={needsOhif ? undefined : switchViewer} onClose={() => setView('hidden')} />
-        )}
-        <div className="case-parts">
-          <div className="stack">
-            <MeetingCard {...{ of, meeting, show }} />
-            <CorrectWithImages of={of} />
-            <Writing of={of} onSigned={next?.open} />
-            <Reports of={of} />
-            <ReferFromCase of={of} />
-            <TeachFromCase of={of} />
-          </div>
-          <div className="stack">
-            {of.outgoing && <AlgorithmCard task="diagnosis" study={of.studies[0]!.study_uid} />}
-            <Material {...{ of, history, show }} />
-            {!meeting.record && <PlanMeeting of={of} meeting={meeting} />}
-            <Discussion of={of} show={show} />
-            {!!of.assignments.length && <Card size="small" title={t('assignedExperts')}><Assignments of={of} /></Card>}
-          </div>
-          <div className="case-timeline"><CaseTimeline of={of} /></div>
+        <div className="case-more stack">
+          {isAssigned ? <Reports of={of} /> : <Revisions of={of} isOpen />}
+          {!!of.assignments.length && <Card size="small" title={t('assignedExperts')}><Assignments of={of} /></Card>}
         </div>
+        <div className="case-aside stack">
+          {isAnswered && brief}
+          {of.outgoing && <AlgorithmCard task="diagnosis" study={of.studies[0]!.study_uid} />}
+          <Material {...{ of, history, show }} />
+          {!meeting.record && <PlanMeeting of={of} meeting={meeting} />}
+          <Discussion of={of} show={show} />
+        </div>
+        <div className="case-timeline"><CaseTimeline of={of} /></div>
       </div>
     </div>
-  );
-}
-
-function Heading({ of }: { of: Case }) {
-  const { t, term } = useText();
-  const { summary } = of;
-  const patient = [term('sex', summary.sex), summary.birth_date && t('born', { date: formatDate(summary.birth_date) }), summary.patient_id];
-  const request = [studyOf(summary), isOwnReading(summary) ? t('ownReading') : term('service', summary.service), term('specialty', summary.specialty)];
-  return (
-    <section className="case-bar" aria-label={t('caseSummary')}>
-      <div className="row"><h2>{patientOf(summary)}</h2><UrgencyTag of={summary} /><StateTags of={summary} /></div>
-      <p className="muted">{[...patient, ...request].filter(Boolean).join(' · ')}</p>
-      <div className="row"><Deadlines of={summary} /></div>
-      <Steps of={of} />
-      <PinnedEvidence of={of} />
-    </section>
   );
 }
 

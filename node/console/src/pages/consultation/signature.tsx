@@ -20,7 +20,7 @@ export function Signature({ id, version, of }: { id: string; version: number; of
   return (
     <div className="stack tight">
       <div className="row">
-        <span className={`tag ${TONES[kind]}`}>{term('signatureKind', kind)}</span>
+        <span className={`tag ${fault ? 'plain' : TONES[kind]}`}>{term('signatureKind', kind)}</span>
         {certificate && <Button size="small" href={caseAddress(id, `reports/${version}/signature`)} download>{t('signatureEvidence')}</Button>}
         {of.may_sign && <Button size="small" loading={sign.isPending} onClick={() => sign.mutate()}>{t('signWithCertificate')}</Button>}
       </div>

@@ -1,6 +1,6 @@
 // The steps that change a case's course: accepting, declining, material, cancelling and reopening.
 import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query';
-import { Button } from 'antd';
+import { Alert, Button } from 'antd';
 import { useState } from 'react';
 import { api, call } from '../../api/client';
 import { type Case, caseKey, useStep } from '../../api/consultation';
@@ -16,6 +16,16 @@ import { PriorsField } from './request';
 const STEPS = ['critical', 'request-material', 'decline', 'supplement', 'reopen', 'cancel'] as const;
 
 type Step = (typeof STEPS)[number];
+
+const isAskedForMaterial = (of: Case) => of.outgoing && of.summary.alerts.includes('material');
+
+/** What the expert is waiting for. */
+export function MaterialWanted({ of }: { of: Case }) {
+  const { term } = useText();
+  const request = of.timeline.filter(event => event.kind === 'material-requested').at(-1);
+  if (!request || !isAskedForMaterial(of)) return null;
+  return <Alert type="info" showIcon title={term('caseAlert', 'material')} description={<p className="written">{request.text}</p>} />;
+}
 
 export function Steps({ of }: { of: Case }) {
   const { t, term } = useText();
@@ -34,7 +44,7 @@ export function Steps({ of }: { of: Case }) {
         )}
         <ConfirmPatient of={of} />
         {STEPS.filter(it => of.actions.includes(it)).map(it => (
-          <Button key={it} danger={it === 'critical'} onClick={() => setStep(it)}>{term('caseStep', it)}</Button>
+          <Button key={it} type={it === 'supplement' && isAskedForMaterial(of) ? 'primary' : 'default'} onClick={() => setStep(it)}>{term('caseStep', it)}</Button>
         ))}
         <Appraisals of={of} />
       </div>

@@ -4,7 +4,7 @@ import { Alert, Button, Input } from 'antd';
 import { useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
 import { TOPICS } from '../../api/topics';
-import { Field, FormDialog, TextField } from '../../components/form';
+import { DialogPatient, Field, FormDialog, TextField } from '../../components/form';
 import { formatName, formatTime } from '../../format';
 import { type TextKey, useText } from '../../i18n';
 import { CallForm, RaiseForm, useFindingName } from '../consultation/critical';
@@ -94,7 +94,7 @@ function StepDialog({ finding, action, onAnswered, onClose }: Started & { onAnsw
   const [{ t }, reload, { id, revision }] = [useText(), useReload(), finding];
   const send = (values: Schema['DirectFindingAction']) =>
     call(api.POST('/critical-findings/{id}/actions', { params: { path: { id } }, body: { ...values, action, revision } })).then(onAnswered).then(onClose).finally(reload);
-  if (action === 'phoned') return <CallForm record={send} onClose={onClose} />;
+  if (action === 'phoned') return <DialogPatient value={patientIn(finding)}><CallForm record={send} onClose={onClose} /></DialogPatient>;
   const corrects = action === 'disagree' || action === 'withdraw';
   const label = corrects ? 'reason' : action === 'acknowledge' ? 'measuresTaken' : 'note';
   return (

@@ -70,8 +70,8 @@ export function SignedOn({ display: { checked, small } }: { display: Schema['Sig
   const { t } = useText();
   return (
     <div className="row">
-      {small && <span className="tag caution">{t('signedOnSmall')}</span>}
-      <span className={`tag ${checked ? 'plain' : 'caution'}`}>{t(checked ? 'signedOnChecked' : 'signedOnUnchecked')}</span>
+      {small && <span className="tag plain">{t('signedOnSmall')}</span>}
+      <span className="tag plain">{t(checked ? 'signedOnChecked' : 'signedOnUnchecked')}</span>
     </div>
   );
 }

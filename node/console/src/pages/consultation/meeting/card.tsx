@@ -13,7 +13,7 @@ import { DOCTORS } from '../../../components/people';
 import { formatMinute } from '../../../format';
 import { type TextKey, useText } from '../../../i18n';
 import { type Show, useIsViewable } from '../images';
-import { usePersonName } from '../summary';
+import { patientOf, usePersonName } from '../summary';
 import { isSame, type Who } from './live';
 import type { Meeting, MeetingRecord } from './state';
 
@@ -125,7 +125,8 @@ export function MeetingCard({ of, meeting, show }: { of: Case; meeting: Meeting;
   const isHostOutside = record.open && isHost && !record.may_join;
   const hasLostSeat = isHostOutside && record.members.some(it => isSame(it.person, own) && it.state === 'access-ended');
   return (
-    <Card size="small" role="region" aria-label={t('meeting')} title={t('meeting')} extra={record.open ? formatMinute(record.time) : t('meetingOver')}>
+    <Card size="small" className={record.open ? undefined : 'meeting-over'} role="region" aria-label={t('meeting')} title={`${t('meeting')} · ${patientOf(of.summary)}`}
+      extra={record.open ? formatMinute(record.time) : t('meetingOver')}>
       <div className="stack tight">
         <p className="written">{record.agenda}</p>
         {hasLostSeat && <Notice type="warning" title={t('meetingLostSeat')} />}
@@ -151,7 +152,7 @@ export function MeetingCard({ of, meeting, show }: { of: Case; meeting: Meeting;
 function Following({ meeting: { live } }: Props) {
   const { t } = useText();
   if (!live.scene.connected) return <Notice type="warning" title={t('meetingConnecting')} />;
-  if (live.isPresenting) return <Notice type="success" title={t('meetingYouPresent')} />;
+  if (live.isPresenting) return <Notice type="info" title={t('meetingYouPresent')} />;
   const hasPresenter = live.scene.present.some(it => it.presents);
   return (
     <div className="row">
@@ -172,7 +173,7 @@ function Member({ meeting: { live, act, own }, isHost, member: { person, state }
       {ending && <span className="tag plain">{t(ending)}</span>}
       {here && <span className="tag good">{t(here.presents ? 'meetingPresenter' : 'meetingHere')}</span>}
       {here && !here.has_images && <span className="tag caution">{t('meetingNoImages')}</span>}
-      {here?.asks && <span className="tag caution">{t('meetingAsks')}</span>}
+      {here?.asks && <span className="tag own">{t('meetingAsks')}</span>}
       {here && !here.presents && (isHost || live.isPresenting) && <Step label="meetingHandOver" run={() => live.steer({ command: 'hand-over', ...who })} />}
       {state === 'declined' && isHost && <Step label="meetingRemove" run={() => act({ action: 'remove', ...who })} />}
       {state === 'invited' && isHost !== isSame(who, own) && (

@@ -1,4 +1,4 @@
-// Puts a meeting's attendance, minutes and key images into the report.
+// Puts a meeting's minutes and key images into the report. The node adds the attendance when it issues the report.
 import { keepPreviousData, useQuery, useQueryClient } from '@tanstack/react-query';
 import { Button } from 'antd';
 import { useEffect } from 'react';
@@ -31,29 +31,29 @@ export function MinutesAfterSigning({ record }: { record?: MeetingRecord }) {
 
 /** A report that nobody has begun is prefilled when the meeting is over. Any other takes a click. */
 export function FromMeeting({ of, draft }: { of: Case; draft: Draft }) {
-  const [{ t, language }, client, { data: record }] = [useText(), useQueryClient(), useMeetingRecord(of)];
+  const { t } = useText();
+  const client = useQueryClient();
+  const { data: record } = useMeetingRecord(of);
   const [minutes, changes] = [record?.minutes.filter(it => !it.struck) ?? [], useChangedMinutes(of.summary.id, draft, record)];
   const hasContent = !!record && minutes.length + record.marks.length > 0;
 
-  function add() {
+  function add(write: 'edit' | 'amend') {
     if (!record) return;
-    const [{ impression, advice }, marks] = [draft.state.text, marksOf(client, of.summary.id)];
-    const names = new Set(record.attendance.map(({ person }) => t('meetingAttendee', { name: person.name, site: person.site_name })));
-    const attendance = names.size ? [t('meetingAttendedBy', { names: [...names].join(language === 'zh' ? '、' : ', ') })] : [];
+    const marks = marksOf(client, of.summary.id);
     const extended = (text: string, lines: string[]) => [text, ...lines.filter(it => !`\n${text}\n`.includes(`\n${it}\n`))].filter(Boolean).join('\n');
     const items = minutes.map(({ by, text }) => t('meetingMinuteBy', { name: by.name, text }));
-    draft.edit({ impression: extended(impression, items), advice: extended(advice ?? '', attendance) });
+    draft[write]({ impression: extended(draft.state.text.impression, items) });
     for (const { mark } of record.marks) if (marks.all.every(it => it.id !== mark.id)) marks.save(mark);
   }
 
   const isOver = hasContent && !record.open;
   useEffect(() => {
-    if (isOver && !draft.state.revision && !Object.values(draft.state.text).some(Boolean)) add();
+    if (isOver && !draft.state.revision && !Object.values(draft.state.text).some(Boolean)) add('amend');
   }, [isOver]);
   return (
     <div className="stack tight">
       {!!changes.length && <Notice type="warning" title={t('meetingMinutesChanged')} lines={changes} />}
-      {hasContent && <div><Button size="small" onClick={add}>{t('meetingToReport')}</Button></div>}
+      {hasContent && <div><Button size="small" onClick={() => add('edit')}>{t('meetingToReport')}</Button></div>}
     </div>
   );
 }
