@@ -2,6 +2,7 @@
 //
 // tests/tests/system/browser/pathway.rs runs the stages, and sends the images between them.
 
+import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { screenshot } from './chromium.mjs';
 import { button, choose, closeDialog, dialog, field, go, handle, row, search, see, startDriver, submit, task } from './console_driver.mjs';
