@@ -4,6 +4,7 @@ mod assertion;
 mod body_part;
 mod categories;
 pub mod data;
+pub(crate) mod gist;
 mod lexicon;
 mod outcome;
 mod remains;

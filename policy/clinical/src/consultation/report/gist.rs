@@ -1,0 +1,222 @@
+//! Says in one line what a report has found, and how soon it should be read. It matches words, so it only ranks and
+//! marks: a report in which it finds nothing is not thereby normal.
+
+use std::sync::LazyLock;
+
+use super::assertion::{Status, statuses};
+use super::lexicon::{Lexicon, fold};
+use super::{categories, critical_findings, is_positive};
+use crate::Day;
+use crate::conclusion::conclusion;
+use crate::consultation::settings::CriticalFinding;
+use crate::follow_up::mentions::{Standing, mentions};
+use crate::layout::BAR;
+
+const QUOTE_CHARS_MAX: usize = 60;
+const ELLIPSIS: &str = "…";
+const SENTENCE_ENDS: [char; 4] = ['。', '；', ';', '\n'];
+const CLAUSE_ENDS: [char; 6] = ['。', '；', ';', '\n', '，', ','];
+
+/// The gravest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Risk {
+    /// It states or suspects a malignancy, a lesion's growth or a critical finding, or gives a RADS category from 4.
+    Serious,
+    /// It states another finding, or advises a further examination.
+    Abnormal,
+    /// No finding was recognised. Never show this as "normal".
+    Unmarked,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub struct Gist {
+    /// The impression's beginning on one line, with a serious statement that comes later. `…` marks each omission.
+    pub quote: String,
+    pub risk: Risk,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Word {
+    Serious,
+    /// Contains a serious word, but is none.
+    Harmless,
+}
+
+static WORDS: LazyLock<Lexicon<Word>> = LazyLock::new(|| {
+    Lexicon::new([
+        (
+            Word::Serious,
+            "癌|恶性|恶变|肿瘤|占位|肿块|肿物|转移|复发|肉瘤|淋巴瘤|胶质瘤|骨髓瘤|间皮瘤|母细胞瘤|骨质破坏|高危结节|ca|mt|\
+             较前增大|较前明显增大|较前稍增大|较前略增大|较前有所增大|较前片增大|较前进展|较前明显进展|\
+             cancer|carcinoma|adenocarcinoma|malignant|malignancy|neoplasm|tumor|tumour|mass|metastasis|metastases|\
+             metastatic|lymphoma|sarcoma|recurrence|interval growth",
+        ),
+        (
+            Word::Harmless,
+            "癌筛查|癌早筛|癌胚抗原|癌家族史|肿瘤筛查|肿瘤家族史|肿瘤标志物|肿瘤标记物|肿瘤指标|良性肿瘤|良性占位|非肿瘤|\
+             占位效应|转移性右下腹|ca125|ca153|ca199|ca19|ca-|cancer screening|mass effect|tumor marker|tumor markers",
+        ),
+    ])
+});
+
+/// The gist of a signed report's sections. `None` without an impression.
+pub fn gist(impression: &str, advice: &str, critical: &[CriticalFinding]) -> Option<Gist> {
+    let impression = impression.trim();
+    if impression.is_empty() {
+        return None;
+    }
+    let serious = serious_clause(impression, critical);
+    let risk = if serious.is_some() || serious_clause(advice, &[]).is_some() {
+        Risk::Serious
+    } else if is_positive(impression) || advises_examination(impression, advice) {
+        Risk::Abnormal
+    } else {
+        Risk::Unmarked
+    };
+    Some(Gist { quote: quote(impression, serious), risk })
+}
+
+/// The gist of a filed report's whole text. `None` if its conclusion cannot be found.
+pub fn gist_of_text(report: &str, critical: &[CriticalFinding]) -> Option<Gist> {
+    let found = conclusion(report)?;
+    match found.find("\n建议") {
+        Some(start) => gist(&found[..start], &found[start..], critical),
+        None => gist(&found, "", critical),
+    }
+}
+
+fn advises_examination(impression: &str, advice: &str) -> bool {
+    let advised = mentions(&format!("{impression}\n建议\n{advice}"), Day::at(0, 0));
+    advised.iter().any(|mention| matches!(mention.standing, Standing::Tracked | Standing::Surplus))
+}
+
+/// A warning, and advice to exclude something, are suspicions here although they assert no diagnosis.
+fn with_suspicions(folded: &str) -> String {
+    let text = folded.replace("警惕", "考虑");
+    match text.split_once("建议") {
+        Some((stated, advised)) => format!("{stated}建议{}", advised.replace("除外", "考虑").replace("排除", "考虑")),
+        None => text,
+    }
+}
+
+fn is_serious(sentence: &str, critical: &[CriticalFinding]) -> bool {
+    let folded = fold(sentence);
+    let text = with_suspicions(&folded);
+    let statuses = statuses(&text);
+    let mut words = WORDS.scan(&text).into_iter();
+    words.any(|(range, word)| word == Word::Serious && statuses[range.start] == Status::Asserted)
+        || categories::stated(&folded).iter().any(|(_, category)| category.contains(['4', '5', '6', 'M']))
+        || !critical_findings(&folded, critical).is_empty()
+}
+
+/// The first serious statement, as a part of `text`.
+fn serious_clause<'a>(text: &'a str, critical: &[CriticalFinding]) -> Option<&'a str> {
+    let sentence = text.split_inclusive(SENTENCE_ENDS).find(|sentence| is_serious(sentence, critical))?;
+    if length(sentence) <= QUOTE_CHARS_MAX * 2 / 3 {
+        return Some(sentence);
+    }
+    Some(sentence.split_inclusive(CLAUSE_ENDS).find(|clause| is_serious(clause, critical)).unwrap_or(sentence))
+}
+
+fn length(text: &str) -> usize {
+    text.chars().count()
+}
+
+/// As many whole clauses as fit, because half of one may say the opposite. Only a first that is too long is cut.
+fn beginning(text: &str, chars_max: usize) -> &str {
+    let Some((limit, _)) = text.char_indices().nth(chars_max) else { return text };
+    let fitting = &text[..limit];
+    match fitting.trim_end_matches(|letter| !CLAUSE_ENDS.contains(&letter)) {
+        "" => fitting,
+        clauses => clauses,
+    }
+}
+
+fn on_one_line(text: &str) -> String {
+    Vec::from_iter(text.replace(BAR, " ").split_whitespace()).join(" ")
+}
+
+fn quote(impression: &str, serious: Option<&str>) -> String {
+    let start_of = |part: &str| part.as_ptr().addr() - impression.as_ptr().addr();
+    let first = beginning(impression, QUOTE_CHARS_MAX);
+    let mut parts = vec![first];
+    if let Some(serious) = serious.filter(|serious| start_of(serious) + serious.len() > first.len()) {
+        let shown = beginning(serious, QUOTE_CHARS_MAX);
+        let room = QUOTE_CHARS_MAX.saturating_sub(length(shown)).max(QUOTE_CHARS_MAX / 3);
+        parts = vec![beginning(&impression[..start_of(serious)], room), shown];
+    }
+    let mut quoted = String::new();
+    let mut end = 0;
+    for part in parts {
+        if start_of(part) > end {
+            quoted.push_str(ELLIPSIS);
+        }
+        quoted.push_str(part);
+        end = start_of(part) + part.len();
+    }
+    if end < impression.len() {
+        quoted.push_str(ELLIPSIS);
+    }
+    on_one_line(&quoted)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Risk::{Abnormal, Serious, Unmarked};
+    use super::*;
+    use crate::consultation::settings::Settings;
+
+    #[test]
+    fn a_gist_ranks_what_is_asserted_or_suspected() {
+        let critical = Settings::parse("").expect("the defaults").critical;
+        for (impression, advice, expected) in [
+            ("右肺上叶结节，考虑肺癌。", "", Serious),
+            ("肺癌待排。", "", Serious),
+            ("右肺结节，不除外恶性。", "", Serious),
+            ("右肺结节，警惕肺癌。", "", Serious),
+            ("右肺结节。", "建议增强CT以除外肺癌。", Serious),
+            ("右肺结节较前增大。", "", Serious),
+            ("肺癌术后复发。", "", Serious),
+            ("左乳结节，BI-RADS 4A类。", "", Serious),
+            ("主动脉夹层。", "", Serious),
+            ("Suspicious for malignancy.", "", Serious),
+            ("肺癌术后，未见复发及转移。", "", Abnormal),
+            ("右肺结节，恶性可能性小。", "", Abnormal),
+            ("右肺结节未见增大。", "", Abnormal),
+            ("脂肪肝，未见占位。", "", Abnormal),
+            ("左乳结节，BI-RADS 3类。", "", Abnormal),
+            ("未见骨折。", "建议2周后复查。", Abnormal),
+            ("肝内未见占位。", "", Unmarked),
+            ("颅内未见明显占位性病变。", "必要时复查。", Unmarked),
+            ("肺癌筛查未见异常。", "", Unmarked),
+            ("No mass, bleeding or infarct.", "", Unmarked),
+        ] {
+            assert_eq!(gist(impression, advice, &critical).map(|found| found.risk), Some(expected), "{impression}");
+        }
+        assert!(gist(" \n", "建议复查。", &critical).is_none());
+    }
+
+    #[test]
+    fn a_gist_quotes_whole_clauses_and_never_hides_the_serious_one() {
+        let minor = "双肺散在纤维灶，主动脉及冠状动脉壁钙化，双侧胸膜局部增厚，胸椎退行性改变，肝内多发小囊肿，";
+        for (impression, expected) in [
+            ("1. 肺气肿。\n2. 脂肪肝。".to_owned(), "1. 肺气肿。 2. 脂肪肝。".to_owned()),
+            (format!("{minor}左肾上腺结节样增粗而恶性可能性小。"), format!("{minor}…")),
+            (
+                format!("{minor}胆囊多发结石。\n右肺上叶结节，考虑肺癌。\n脂肪肝。"),
+                format!("{minor}…右肺上叶结节，考虑肺癌。…"),
+            ),
+            ("长".repeat(61), format!("{}…", "长".repeat(60))),
+        ] {
+            assert_eq!(gist(&impression, "", &[]).map(|found| found.quote), Some(expected));
+        }
+    }
+
+    #[test]
+    fn a_filed_report_without_a_conclusion_has_no_gist() {
+        let quote_of = |report: &str| gist_of_text(report, &[]).map(|found| (found.quote, found.risk));
+        let filed = "影像所见:\n结节影。\n\n诊断意见:\n考虑肺癌。\n\n建议:\n增强CT。";
+        assert_eq!(quote_of(filed), Some(("考虑肺癌。".to_owned(), Serious)));
+        assert_eq!(quote_of("临床诊断：肺癌？\n影像所见：结节影。"), None);
+    }
+}
