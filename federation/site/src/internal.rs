@@ -2,14 +2,19 @@
 
 use std::sync::Arc;
 
+use tessera_policy::Identifier;
+
 pub use crate::features::accounts::confirmation::second_person_of_look;
 pub use crate::features::assessment::origin_review::{OriginCorrection, correct_origin, made_elsewhere};
+use crate::features::consultation::Case;
 pub use crate::features::consultation::advice::{
     AdviceReview, Fate as AdviceFate, ReviewedAdvice, Section as ReportSection,
 };
 pub use crate::features::consultation::findings::opening::{
     Raised, ResponsibleDoctor, Unopened, open_finding, responsible_doctor, unopened_findings,
 };
+pub use crate::features::consultation::gists::{RowGist, StudyGist};
+use crate::features::consultation::referrals::wire::Referral;
 use crate::features::consultation::wire::Text;
 pub use crate::features::doubts::{Enquiry, doubt_lines, is_footnote, is_only_remote_doubt};
 pub use crate::features::export_refusals::{ExportRefusals, Refusal};
@@ -52,6 +57,34 @@ pub fn leases(site: &Site) -> &Arc<Leases> {
 
 pub fn review_advice(site: &Site, caller: &Caller, case: &str, text: &Text) -> Result<AdviceReview> {
     site.exchange.consultations.reports.review_advice(caller, case, text)
+}
+
+/// What a case's row says of its report. It may block, as may the next three.
+pub fn case_gist(site: &Site, caller: &Caller, case: &Case) -> Result<Option<RowGist>> {
+    site.exchange.consultations.cases.case_gist(caller, case)
+}
+
+pub fn patient_gist(site: &Site, caller: &Caller, patient: &Identifier) -> Result<Option<StudyGist>> {
+    site.exchange.consultations.cases.patient_gist(caller, patient, &*site.feeds.follow_up.images)
+}
+
+pub fn referral_gist(site: &Site, caller: &Caller, referral: &Referral) -> Result<Option<RowGist>> {
+    let report = site.exchange.referrals.gist(caller, referral)?;
+    Ok(report.map(|report| RowGist { report: Some(report), critical: Vec::new() }))
+}
+
+pub fn referral_waits_for(site: &Site, caller: &Caller, referral: &Referral) -> Result<bool> {
+    site.exchange.referrals.waits_for(caller, referral)
+}
+
+pub async fn note_referral_read(site: &Site, caller: &Caller, id: &str, known: Option<u32>) -> Result<Referral> {
+    site.exchange.referrals.note_read(caller, id, known).await
+}
+
+/// Ends the news of the current reports of a study that a person was shown, in its cases and referrals.
+pub async fn note_reports_read(site: &Site, caller: &Caller, study: &str, sops: &[String]) -> Result<()> {
+    site.exchange.consultations.cases.note_reports_read(caller, study, sops).await?;
+    site.exchange.referrals.note_report_read(caller, study).await
 }
 
 pub fn export_refusals(site: &Site) -> ExportRefusals {

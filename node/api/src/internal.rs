@@ -6,6 +6,9 @@ pub use crate::origins::{NewOrigin, OUTSIDE_ITEM, OriginApi};
 pub use crate::report_advice::{AdviceCheck, AdviceChoice, AdviceReview, ReportAdviceApi, ReviewedAdvice};
 pub use crate::responsible_doctors::{FindingOpening, ResponsibleDoctor, ResponsibleDoctorApi, UnopenedFinding};
 pub use crate::restorable::{Restorable, RestorableApi, restorable};
+pub use crate::rows::{
+    CaseListView, GistRisk, RecentResult, ReferralRow, RowApi, RowFindings, TodaysPatientsView, WaitingCasesView,
+};
 pub use crate::rule_proposals::{ProposedRule, ProposedRules, RuleProposalApi};
 pub use crate::screening_forms::{
     ConditionAnswers, ConditionSheet, PatientScreeningView, PlannedExamination, ScreeningForm, ScreeningFormsApi,

@@ -85,6 +85,7 @@ mod restorable;
 pub mod restrictions;
 pub mod results;
 pub mod retention;
+mod rows;
 mod rule_proposals;
 pub mod safety;
 pub mod screening;

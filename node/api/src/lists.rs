@@ -31,7 +31,6 @@ operations! {
         blocking fn assignment_pages(window: Window) -> Page<Assignment>;
 
         /// This site's referrals in both directions, the most pressing first.
-        #[http(Post "/patient-referrals/search/pages", Readings)]
         async fn referral_pages(body: ReferralSearch, window: Window) -> Page<ReferralSummary>;
 
         /// Ask one holder for the patient's restricted studies, newest first. Before protocol 4, the list ends at 100.

@@ -24,7 +24,6 @@ operations! {
         async fn history(body: HistoryRequest) -> HistoryDone;
 
         /// The patients of the caller's open encounters and of today's orders, the latest first.
-        #[http(Get "/patients/today", Decisions)]
         async fn todays_patients() -> TodaysPatients;
     }
 

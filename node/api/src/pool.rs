@@ -10,7 +10,6 @@ operations! {
     /// Finding and taking cases.
     pub trait PoolApi {
         /// Up to 50 cases of a list that match a filter. A page of closed cases may be short although more follow.
-        #[http(Post "/consultations/search", Consultations)]
         async fn search_cases(body: CaseSearch) -> CaseList;
 
         /// Take a case from the pool of the caller's site. This waits up to 8 seconds for the requesting site.

@@ -101,6 +101,7 @@ pub struct NewReferral {
 #[serde(default, deny_unknown_fields)]
 pub struct ReferralAction {
     /// `accept` needs `date`, `time` and `place`; `decline` and `cancel` a `reason`; `complete` a `result`; `seen` nothing.
+    /// `read` says that the user was shown the referral, which ends the news of a plain result for them.
     pub action: String,
     /// The referral's `known` as the user saw it, so that later steps remain news.
     pub known: Option<u32>,

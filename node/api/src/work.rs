@@ -10,7 +10,6 @@ operations! {
     /// The home page and the department's page.
     pub trait WorkApi {
         /// The caller's assignments and requests that need attention, and the first cases of the pool.
-        #[http(Get "/consultations/waiting", Consultations)]
         async fn waiting_cases() -> WaitingCases;
 
         /// Today's load, waiting times and overdue cases of what this site reads. It names no patient.

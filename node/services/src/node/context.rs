@@ -105,6 +105,7 @@ fn reading_operations() -> Vec<Vec<Operation<Context>>> {
         <Operations as api::displays::DisplaysApi>::operations(),
         <Operations as api::editor::EditorApi>::operations(),
         <Operations as api::work::WorkApi>::operations(),
+        <Context as api::internal::RowApi>::operations(),
         <Operations as api::reading_quality::ReadingQualityApi>::operations(),
         <Operations as api::report_data::ReportDataApi>::operations(),
         <Operations as api::quality::QualityApi>::operations(),

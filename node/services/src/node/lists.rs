@@ -45,11 +45,8 @@ impl ListApi for Context {
     }
 
     async fn referral_pages(&self, body: ReferralSearch, window: Window) -> Result<Page<ReferralSummary>> {
-        let service = &self.site().exchange.referrals;
-        let found = service.page(&self.caller, &body.patient, paging(&window)?).await?;
-        let undelivered = service.undelivered()?;
-        let items = found.items.iter().map(|it| self.operations.referral_summary(it, undelivered.get(&it.id())));
-        Ok(page(items, found.next))
+        let Page { items, next, truncated } = tessera_api::internal::RowApi::referral_pages(self, body, window).await?;
+        Ok(Page { items: items.into_iter().map(|row| row.summary).collect(), next, truncated })
     }
 
     async fn restricted_pages(&self, body: RestrictedQuery, window: Window) -> Result<Page<OfferedStudy>> {

@@ -37,6 +37,7 @@ mod retention;
 #[cfg(test)]
 mod retention_tests;
 mod review;
+mod rows;
 mod security;
 pub(crate) mod standby;
 mod statistics;

@@ -45,7 +45,7 @@ impl PatientApi for Context {
     }
 
     async fn todays_patients(&self) -> Result<TodaysPatients> {
-        self.operations.todays_patients().await
+        Ok(self.operations.todays_rows().await?.list)
     }
 
     async fn history(&self, request: HistoryRequest) -> Result<HistoryDone> {

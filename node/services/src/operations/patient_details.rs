@@ -1,12 +1,17 @@
 //! Adds the patient's name, sex and birth date to the answers that a signed-in person reads.
 
+use std::collections::BTreeMap;
+
 use tessera_api::Result;
+use tessera_api::internal::{RecentResult, TodaysPatientsView};
 use tessera_api::patient_details::PatientDetails;
 use tessera_api::patients::{TodaysPatient, TodaysPatients};
 use tessera_api::quality::Report;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_policy::{Demographics, Identifier, Role, Sex};
 use tessera_site::catalogue::{Description, summary};
+use tessera_site::internal::patient_gist;
 
 use super::Operations;
 
@@ -52,8 +57,26 @@ impl Operations {
         Ok(())
     }
 
-    pub(crate) async fn todays_patients(&self) -> Result<TodaysPatients> {
+    fn recent_results(&self, patients: &[Identifier]) -> Result<BTreeMap<String, RecentResult>> {
+        let mut results = BTreeMap::new();
+        for patient in patients {
+            let Some(found) = self.answer(patient_gist(&self.site, &self.caller(), patient))? else { continue };
+            let result = RecentResult {
+                study_date: found.study.description.study_date,
+                modalities: Vec::from_iter(found.study.modalities),
+                description: found.study.description.study_description,
+                findings: found.gist.into(),
+            };
+            results.insert(patient.reveal_command_form(), result);
+        }
+        Ok(results)
+    }
+
+    pub(crate) async fn todays_rows(&self) -> Result<TodaysPatientsView> {
         let (patients, truncated) = self.answer(self.site.feeds.follow_up.todays_patients(&self.caller()).await)?;
+        let this = self.clone();
+        let identifiers = Vec::from_iter(patients.iter().map(|listed| listed.patient.clone()));
+        let results = spawn_blocking(move || this.recent_results(&identifiers)).await??;
         let patients = patients.into_iter().map(|it| TodaysPatient {
             patient: it.patient.reveal_command_form(),
             person: details_shown(&it.details),
@@ -61,7 +84,7 @@ impl Operations {
             orders: it.orders,
             awaits_decision: it.awaits_decision,
         });
-        Ok(TodaysPatients { patients: patients.collect(), truncated })
+        Ok(TodaysPatientsView { list: TodaysPatients { patients: patients.collect(), truncated }, results })
     }
 }
 

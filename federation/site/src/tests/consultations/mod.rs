@@ -12,6 +12,7 @@ mod displays;
 mod editor;
 mod emergencies;
 mod follow_ups;
+mod gists;
 mod golden;
 mod grounds;
 mod groups;

@@ -11,6 +11,7 @@ use crate::catalogue::feed::Follower;
 use crate::features::consultation::referrals::wire::{Counts, Kind, REFERRAL, Referral};
 use crate::features::consultation::referrals::{NewEnclosure, NewReferral, Side, State, Step as Act};
 use crate::features::retention::{Item, Target};
+use crate::internal::{note_referral_read, referral_gist};
 use crate::tests::harness::{EXAMINED, REGULATOR, error_code, paged, patient, site_id};
 use crate::tests::shared_node::{can_view, county, doctor_at};
 
@@ -109,6 +110,32 @@ fn images_go_with_the_patient_and_the_result_comes_back() {
         let figures = world[node].exchange.referrals.figures(&world[node].caller()).unwrap();
         assert_eq!(Vec::from_iter(figures.into_values()), [Counts { completed: 1, ..Counts::default() }]);
     }
+}
+
+#[test]
+fn a_result_is_quoted_to_the_sender_and_stays_new_for_the_referrer() {
+    let world = Alliance::new();
+    let id = world.refer(letter("hospital-b", &[CHEST])).unwrap();
+    world.referral_step(B, &id, accept()).unwrap();
+    let (node, referrer) = (&world[CLINIC], world.party(CLINIC));
+    let colleague = node.signed_in("colleague", Role::Physician);
+    let pending = || [&referrer, &colleague].map(|caller| node.exchange.referrals.pending(caller).unwrap());
+    ok(note_referral_read(node, &referrer, &id, None));
+    assert_eq!(pending(), [1, 1], "an appointment needs a click");
+
+    world.referral_step(B, &id, complete("", &[])).unwrap();
+    let quote = |at: usize, caller: &Caller| {
+        let gist = referral_gist(&world[at], caller, &world.referral_at(at, &id)).unwrap();
+        Some(gist?.report?.quote)
+    };
+    assert_eq!(quote(CLINIC, &colleague).as_deref(), Some("炎性结节"));
+    assert_eq!([quote(CLINIC, &node.signed_in("nurse", Role::Nurse)), quote(B, &world.party(B))], [None, None]);
+    for (reader, known, expected) in [(&colleague, 1, [1, 1]), (&colleague, 2, [1, 0]), (&referrer, 2, [0, 0])] {
+        ok(note_referral_read(node, reader, &id, Some(known)));
+        assert_eq!(pending(), expected);
+    }
+    world.mark(CHEST);
+    assert_eq!(quote(CLINIC, &colleague), None);
 }
 
 #[test]

@@ -52,6 +52,7 @@ use tessera_api::consultation::{
     CaseAction, CaseChanges, CaseList, Consultation, ConsultationApi, KeyImage, NewAttachment, NewConsultation,
     NewMaterial, ReportDraft, ReportSubmission, SubmissionOutcome,
 };
+use tessera_api::internal::CaseListView;
 use tessera_api::pool::{CaseSearch, PoolApi};
 use tessera_api::signatures::NewSignature;
 use tessera_base::time::rfc3339;
@@ -173,7 +174,7 @@ impl ConsultationApi for Operations {
     }
 
     async fn requested_cases(&self, all: bool, cursor: Option<u64>) -> Result<CaseList> {
-        self.case_list(List::Requested, all, cursor, service::CaseFilter::default()).await
+        Ok(self.case_list(List::Requested, all, cursor, service::CaseFilter::default()).await?.cases)
     }
 
     async fn list_consultations(
@@ -297,7 +298,7 @@ impl Operations {
         is_all: bool,
         cursor: Option<u64>,
         filter: service::CaseFilter,
-    ) -> Result<CaseList> {
+    ) -> Result<CaseListView> {
         let (this, caller) = (self.clone(), self.caller());
         let read = move || {
             let page = this.answer(this.consultations().search(&caller, list, is_all, cursor, &filter))?;
@@ -309,7 +310,8 @@ impl Operations {
             let held = Vec::from_iter(this.answer(held.transpose())?.into_iter().flatten().map(shown::held_reading));
             let subjects = held.iter().chain(&unsent).map(|it| Concerning::Study(it.study_uid.clone()));
             let subjects = subjects.chain(page.cases.iter().map(|it| it.subject())).collect();
-            Result::Ok((CaseList { items, next: page.next, held, unsent }, subjects))
+            let findings = this.row_findings(&page.cases)?;
+            Result::Ok((CaseListView { cases: CaseList { items, next: page.next, held, unsent }, findings }, subjects))
         };
         let read: Result<_> = spawn_blocking(read).await?;
         let (cases, shown) = read?;

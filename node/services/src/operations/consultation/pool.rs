@@ -1,6 +1,7 @@
 //! Searches the lists of cases, and takes cases from the pool.
 
 use tessera_api::consultation::CaseList;
+use tessera_api::internal::CaseListView;
 use tessera_api::pool::{CaseFilter, CaseSearch, NextCase, NextCaseRequest, PoolApi};
 use tessera_api::{Error, Result};
 use tessera_site::features::consultation::{self as service, Case, List};
@@ -28,12 +29,18 @@ fn next_shown(site: &Site, caller: &Caller, case: &Case) -> NextCase {
     NextCase { id: Some(case.id().to_string()), studies, prior: prior.map(|it| it.uid.to_string()), awaits_prior }
 }
 
-impl PoolApi for Operations {
-    async fn search_cases(&self, call: CaseSearch) -> Result<CaseList> {
+impl Operations {
+    pub(crate) async fn case_rows(&self, call: CaseSearch) -> Result<CaseListView> {
         let list = call.list.map_or(Ok(List::Requested), |text| text.parse());
         let list = list.map_err(|_| Error::invalid("list", "list must be requested, worklist or pool"))?;
         let filter = parse_filter(call.filter)?;
         self.case_list(list, call.all, call.cursor, filter).await
+    }
+}
+
+impl PoolApi for Operations {
+    async fn search_cases(&self, call: CaseSearch) -> Result<CaseList> {
+        Ok(self.case_rows(call).await?.cases)
     }
 
     async fn take_case(&self, id: String) -> Result<NextCase> {

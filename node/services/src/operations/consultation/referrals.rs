@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use tessera_api::Result;
 use tessera_api::consultation::ConsultedStudy;
+use tessera_api::internal::ReferralRow;
 use tessera_api::referrals::{
     NewReferral, PatientReferral, PendingReferrals, ReferralAction, ReferralApi, ReferralAppointment, ReferralFigures,
     ReferralForm, ReferralList, ReferralSearch, ReferralStatistics, ReferralStep, ReferralSubject, ReferralSummary,
@@ -15,6 +16,7 @@ use tessera_site::features::consultation::referrals::appointments::wire::Booking
 use tessera_site::features::consultation::referrals::wire::{Entry, Event, Referral};
 use tessera_site::features::consultation::referrals::{self as site, NewEnclosure, Side, State, Step};
 use tessera_site::features::messages::Failure;
+use tessera_site::internal::{note_referral_read, referral_gist, referral_waits_for};
 
 use super::super::patient_details::details_shown;
 use super::super::{InvalidField, Operations, parse_field};
@@ -73,6 +75,17 @@ impl Operations {
         if *it.site(Side::Sender) == self.caller().site { Side::Sender } else { Side::Receiver }
     }
 
+    /// It blocks.
+    pub(crate) fn referral_rows(&self, referrals: &[Referral]) -> Result<Vec<ReferralRow>> {
+        let undelivered = self.answer(self.site.exchange.referrals.undelivered())?;
+        let row = |referral: &Referral| {
+            let gist = self.answer(referral_gist(&self.site, &self.caller(), referral))?;
+            let summary = self.referral_summary(referral, undelivered.get(&referral.id()));
+            Ok(ReferralRow { summary, findings: gist.map(Into::into) })
+        };
+        referrals.iter().map(row).collect()
+    }
+
     pub(crate) fn referral_summary(&self, it: &Referral, undelivered: Option<&Failure>) -> ReferralSummary {
         let (letter, patient, side) = (it.letter(), &it.letter().enclosure.patient, self.referral_side(it));
         let (is_shown, nobody) = (!it.is_concealed_from(side), tessera_policy::Demographics::default());
@@ -97,7 +110,8 @@ impl Operations {
             appointment: present_appointment(it),
             slot: slot_state(it),
             news: it.study_news().into_iter().filter(|_| side == Side::Sender).map(news_shown).collect(),
-            needs_attention: it.needs_attention(side),
+            needs_attention: it.needs_attention(side)
+                && referral_waits_for(&self.site, &self.caller(), it).unwrap_or(true),
             in_doubt: Side::BOTH.into_iter().any(|side| it.listing(side).is_in_doubt),
             withdrawn: (it.withdrawn(Side::Sender) + it.withdrawn(Side::Receiver)) as u32,
             undelivered: undelivered.map(|failure| (*failure).into()),
@@ -203,6 +217,10 @@ impl ReferralApi for Operations {
     }
 
     async fn act_on_referral(&self, id: String, body: ReferralAction) -> Result<PatientReferral> {
+        if body.action == "read" {
+            return self
+                .referral_shown(&self.answer(note_referral_read(&self.site, &self.caller(), &id, body.known).await)?);
+        }
         let (known, step) = (body.known, step_of(body)?);
         self.referral_shown(&self.answer(self.site.exchange.referrals.act(&self.caller(), &id, step, known).await)?)
     }

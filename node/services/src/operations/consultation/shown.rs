@@ -1,17 +1,22 @@
 //! Words a case for the API and the command line.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use tessera_api::Result;
 use tessera_api::consultation::{
     CaseAssignment, CaseAttachment, CaseEvent, CaseEventKind as Kind, CaseReport, CaseSummary, Consultation,
     ConsultedStudy, CriticalAlert, Exclusion, HeldReading, KeyImage, MovedStudy, Participant, ReportDraft, ReportEdits,
     RoutingChoice, Vacancy,
 };
+use tessera_api::internal::RowFindings;
 use tessera_archive::reports::consultation_report_uids;
 use tessera_base::time::rfc3339;
 use tessera_clinical::consultation::routing::Obstacle;
 use tessera_consensus::UnixMillis;
 use tessera_site::features::consultation::wire::{Ending, Entry, EntryId, Event, Person, Source, Study, StudyChange};
 use tessera_site::features::consultation::{Case, CaseState, IssuedReport, Remark};
+use tessera_site::internal::case_gist;
 use tessera_site::{Caller, catalogue};
 
 use super::super::Operations;
@@ -194,6 +199,17 @@ impl Operations {
                 && case.assignment_to(caller).is_some_and(|it| it.offer.is_invitation() && !it.has_access),
             alerts: self.consultations().row_alerts(caller, case).into_iter().map(Into::into).collect(),
         }
+    }
+
+    /// By case ID. It may block.
+    pub(super) fn row_findings(&self, cases: &[Arc<Case>]) -> Result<BTreeMap<String, RowFindings>> {
+        let caller = self.caller();
+        let mut findings = BTreeMap::new();
+        for case in cases {
+            let gist = self.answer(case_gist(&self.site, &caller, case))?;
+            findings.extend(gist.map(|gist| (case.id().to_string(), gist.into())));
+        }
+        Ok(findings)
     }
 
     fn case_report(&self, case: &Case, it: &IssuedReport) -> Result<CaseReport> {

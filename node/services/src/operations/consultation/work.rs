@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tessera_api::internal::WaitingCasesView;
 use tessera_api::work::{DeviceDay, DeviceLoad, OverdueCase, WaitingCases, WorkApi, Workload, WorkloadRow};
 use tessera_api::{Error, Result};
 use tessera_base::internal::spawn_blocking;
@@ -41,12 +42,14 @@ impl Operations {
     }
 
     /// With the patients whom it shows.
-    fn read_waiting_cases(&self) -> Result<(WaitingCases, Vec<Concerning>)> {
+    fn read_waiting_cases(&self) -> Result<(WaitingCasesView, Vec<Concerning>)> {
         let (service, caller) = (self.consultations(), self.caller());
         let found = service.waiting_for(&caller);
         let held = Vec::from_iter(self.answer(service.held(&caller))?.into_iter().map(held_reading));
         let subjects = found.own.iter().chain(&found.pooled).map(|it| it.subject());
         let subjects = subjects.chain(held.iter().map(|it| Concerning::Study(it.study_uid.clone()))).collect();
+        let mut findings = self.row_findings(&found.own)?;
+        findings.extend(self.row_findings(&found.pooled)?);
         let summary = |it: Arc<Case>| self.case_summary(&caller, &it);
         let cases = WaitingCases {
             own: found.own.into_iter().map(|it| summary(it.shown_to(&caller))).collect(),
@@ -55,18 +58,22 @@ impl Operations {
             more_to_read: found.more_to_read,
             more_requested: found.more_requested,
         };
-        Ok((cases, subjects))
+        Ok((WaitingCasesView { cases, findings }, subjects))
     }
-}
 
-impl WorkApi for Operations {
-    async fn waiting_cases(&self) -> Result<WaitingCases> {
+    pub(crate) async fn waiting_rows(&self) -> Result<WaitingCasesView> {
         let this = self.clone();
         let (cases, subjects) = spawn_blocking(move || this.read_waiting_cases()).await??;
         if !subjects.is_empty() {
             self.record_list(subjects).await?;
         }
         Ok(cases)
+    }
+}
+
+impl WorkApi for Operations {
+    async fn waiting_cases(&self) -> Result<WaitingCases> {
+        Ok(self.waiting_rows().await?.cases)
     }
 
     fn device_figures(&self, day: Option<String>) -> Result<DeviceDay> {

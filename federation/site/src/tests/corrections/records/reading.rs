@@ -9,6 +9,7 @@ use tessera_storage::engine::Batch;
 use super::super::{Scene, scan};
 use super::{Probe, Sample};
 use crate::catalogue::Description;
+use crate::features::consultation::referrals::results::REFERRAL_READERS;
 use crate::features::consultation::{
     Appraisal, DiagnosisVerdict, Draft, File, NewMaterial, ReportFilter, ReportList, Step, Submission, Template,
     Workstation,
@@ -27,6 +28,7 @@ pub(super) fn samples() -> Vec<Sample> {
         Sample::new("reading: requester", disputed_report),
         Sample { at: B, ..Sample::new("reading: reader", second_reading) },
         Sample::new("reading: diagnosis", judged_report),
+        Sample::new("reading: unread report", unread_report),
         Sample::new("reading: pin", pinned_evidence),
         Sample::new("reading: finding and figures", finding_and_figures),
         Sample { at: B, ..Sample::new("reading: pinned evidence", pinned_evidence) },
@@ -52,6 +54,13 @@ fn finding_and_figures(scene: &mut Scene) -> Vec<Probe> {
     BOOKED_STUDIES
         .write(&scene[A].base.store, EXAMINED, &Booked { referral, filing: [0; 32], is_exempt: None })
         .unwrap();
+    Vec::new()
+}
+
+fn unread_report(scene: &mut Scene) -> Vec<Probe> {
+    scene.add_physician(A, &scene[A].caller().user);
+    let (id, expert) = scene.assigned_case(EXAMINED, &[]);
+    sign(scene, &expert, &id);
     Vec::new()
 }
 
@@ -178,6 +187,9 @@ fn referral(scene: &mut Scene) -> Vec<Probe> {
     ok(scene[A].appointments().publish(&scene[A].caller(), consultations::bookings::timetable(20)));
     let id = ok(scene[A].exchange.referrals.refer(&doctor, letter)).id();
     scene[A].exchange.referrals.date_error_ms(&id, scene.now().plus_ms(crate::DAY_MS)).unwrap();
+    REFERRAL_READERS
+        .write(&scene[A].base.store, &id, &[((doctor.site.clone(), "colleague".into()), 1)].into())
+        .unwrap();
     let id = id.to_string();
     scene.settle_cases();
     ok(scene[B].exchange.consultations.fetch(&expert, &id, EXAMINED, Arc::new(drop)));

@@ -237,16 +237,20 @@ impl Cases {
     }
 
     fn withdrawn_reports(&self, case: &Case) -> Result<Vec<Event>> {
-        let (uid, mut events) = (case.state.study().uid.as_str(), Vec::new());
+        let mut events = Vec::new();
         for version in case.state.reports.iter().filter(|it| !it.is_withdrawn).filter_map(|it| it.version) {
-            let retired = retired::get(self.catalogue.view(), uid, &report_uids(case.id(), version).1)?;
-            let is_withdrawn = match retired {
-                Some(it) => it.why == Retirement::Withdrawn,
-                None => self.is_outdated(case, version)?,
-            };
+            let is_withdrawn = self.is_withdrawn_from_study(case, version)?;
             events.extend(is_withdrawn.then(|| Remark::ReportWithdrawn(version).event()));
         }
         Ok(events)
+    }
+
+    pub(super) fn is_withdrawn_from_study(&self, case: &Case, version: u32) -> Result<bool> {
+        let uid = case.state.study().uid.as_str();
+        match retired::get(self.catalogue.view(), uid, &report_uids(case.id(), version).1)? {
+            Some(retired) => Ok(retired.why == Retirement::Withdrawn),
+            None => self.is_outdated(case, version),
+        }
     }
 
     /// The entries that follow from grounds that are gone, and from a doubt that has begun or ended.

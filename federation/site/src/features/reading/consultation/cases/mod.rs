@@ -3,6 +3,7 @@
 pub(super) mod attachments;
 pub(super) mod descriptions;
 mod former;
+pub(crate) mod gists;
 pub(super) mod grounds;
 pub(super) mod growth;
 mod pathology;

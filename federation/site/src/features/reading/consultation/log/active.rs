@@ -66,8 +66,8 @@ impl Active {
         let id = case.id();
         set(&mut self.in_progress, id, is_added && is_in_progress(case));
         set(&mut self.ringing, id, is_added && case.may_ring());
-        if let Some(since) = case.record.news.values().chain(case.record.sibling_news.values()).min() {
-            set(&mut self.unseen, (*since, id), is_added);
+        if let Some(since) = case.record.unseen_since() {
+            set(&mut self.unseen, (since, id), is_added);
         }
         if case.is_own() {
             set_in(&mut self.parties, &expert_key(case.state.owner(), ""), id, is_added);

@@ -16,6 +16,7 @@ use tessera_storage::engine::Batch;
 use super::active::Active;
 use super::authenticity;
 use super::siblings::SiblingNews;
+use super::unread::{UNREAD_REPORTS, Unread};
 use crate::catalogue::copies::CopyId;
 use crate::features::consultation::meetings::was_restored;
 use crate::features::consultation::routing::pool::POOL;
@@ -88,12 +89,41 @@ pub(crate) struct Record {
     /// Stored apart, because the format of this record is frozen.
     #[serde(skip)]
     pub sibling_news: SiblingNews,
+    #[serde(skip)]
+    pub unread: Unread,
 }
 
 impl Record {
     pub fn new(id: ConsultationId, is_own: bool) -> Self {
         let (log, pending, sent, withheld, wanted, news, escalated, evidence, sibling_news) = Default::default();
-        Self { id, is_own, log, pending, sent, withheld, wanted, counted: 0, news, escalated, evidence, sibling_news }
+        let unread = Unread::new();
+        Self {
+            id,
+            is_own,
+            log,
+            pending,
+            sent,
+            withheld,
+            wanted,
+            counted: 0,
+            news,
+            escalated,
+            evidence,
+            sibling_news,
+            unread,
+        }
+    }
+
+    /// Adds the news that is stored apart.
+    pub(super) fn load_news(&mut self, store: &Store) -> Result<()> {
+        self.sibling_news = SIBLING_NEWS.get(store, &self.id)?.unwrap_or_default();
+        self.unread = UNREAD_REPORTS.get(store, &self.id)?.unwrap_or_default();
+        Ok(())
+    }
+
+    /// When its oldest news that somebody has not seen arrived.
+    pub fn unseen_since(&self) -> Option<UnixMillis> {
+        self.news.values().chain(self.sibling_news.values()).chain(self.unread.values()).min().copied()
     }
 
     pub fn entries(&self) -> impl Iterator<Item = &Entry> {
@@ -184,7 +214,7 @@ impl CaseBook {
             return Ok(Some(case.clone()));
         }
         let Some(mut record) = CONSULTATIONS.get(&self.store, id)? else { return Ok(None) };
-        record.sibling_news = SIBLING_NEWS.get(&self.store, id)?.unwrap_or_default();
+        record.load_news(&self.store)?;
         let state = CaseState::of(record.entries(), |_, _, _| {});
         let state = state.ok_or_else(|| SiteError::inconsistent("a stored consultation has no request"))?;
         Ok(Some(Arc::new(Case { state, record })))
@@ -331,6 +361,8 @@ impl CaseBook {
         let (id, news) = (case.id(), &case.record.sibling_news);
         CONSULTATIONS.put(&self.store, batch, &id, &case.record);
         SIBLING_NEWS.set(&self.store, batch, &id, (!news.is_empty()).then_some(news));
+        let unread = &case.record.unread;
+        UNREAD_REPORTS.set(&self.store, batch, &id, (!unread.is_empty()).then_some(unread));
         ACTIVE_CONSULTATIONS.set(&self.store, batch, &id, is_active.then_some(&id));
     }
 

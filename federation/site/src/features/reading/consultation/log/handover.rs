@@ -93,7 +93,7 @@ fn party_record(Case { state, record }: &Case, is_party: impl Fn(&SiteId) -> boo
 
 fn split(packer: &mut Packer<'_>, mut record: Record) -> Result<()> {
     let (store, site, config, id) = (packer.store, packer.site, packer.config, record.id);
-    record.sibling_news = SIBLING_NEWS.get(store, &id)?.unwrap_or_default();
+    record.load_news(store)?;
     let (case, key, batch) = (record.into_case()?, (site.clone(), id), &mut packer.removal);
     let experts = BTreeSet::from_iter(case.state.assignments.iter().map(|it| &it.offer.expert.site));
     let is_owner = case.is_own() && case.state.owner() == site;

@@ -15,4 +15,5 @@ pub(super) mod remarks;
 mod siblings;
 pub(super) mod state;
 mod stored;
+mod unread;
 pub(super) mod writer;

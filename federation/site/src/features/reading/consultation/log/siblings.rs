@@ -24,11 +24,11 @@ impl Case {
         self.is_own() && !self.is_requested_by(caller)
     }
 
-    /// What nobody at the caller's site has seen yet.
+    /// What nobody at the caller's site has seen yet, and what the caller has to see in person.
     pub(crate) fn news_for(&self, caller: &Caller) -> Vec<Alert> {
         match self.is_of_sibling(caller) {
             true => self.record.sibling_news.keys().filter(|it| it.0 == caller.site).map(|it| it.1).collect(),
-            false => self.record.news.keys().copied().collect(),
+            false => self.record.news.keys().copied().chain(self.unread_by(caller)).collect(),
         }
     }
 }

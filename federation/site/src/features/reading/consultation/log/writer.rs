@@ -137,8 +137,7 @@ impl Case {
     pub(super) fn is_active_at(&self, config: &SiteConfig) -> bool {
         let (state, is_here) = (&self.state, |person: &Person| config.is_own(&person.site));
         (self.is_own() && state.is_open)
-            || !self.record.news.is_empty()
-            || !self.record.sibling_news.is_empty()
+            || self.record.unseen_since().is_some()
             || state.assignments.iter().any(|it| it.has_access && is_here(&it.offer.expert))
             || state.critical.iter().any(|it| it.told.is_none() && (self.is_own() || is_here(&it.by)))
     }
@@ -377,7 +376,10 @@ impl CaseWriter {
             _ => return,
         };
         let Some(to) = to else { return };
-        record.news.extend(news.map(|news| (news, self.clock.now())));
+        if let Some(news) = news {
+            record.news.insert(news, self.clock.now());
+            self.address_report(record, state, news);
+        }
         if let Some(kind) = kind {
             let (site, user, at) = (to.site.clone(), to.user.clone(), entry.logged);
             self.notify_of(batch, state, &Notice { kind, at, case: record.id, entry: entry.id, site, user });

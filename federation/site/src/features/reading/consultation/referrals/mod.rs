@@ -14,6 +14,7 @@ mod exchange;
 mod false_dates;
 mod figures;
 mod lost;
+pub(crate) mod results;
 mod screening;
 mod state;
 mod steps;
@@ -24,6 +25,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 
+use tessera_clinical::internal::Risk;
 use tessera_consensus::SiteId;
 use tessera_consensus::UnixMillis;
 use tessera_federation::ConsultationId;
@@ -174,10 +176,9 @@ impl Referrals {
         Ok(all)
     }
 
-    /// How many referrals wait for the caller's site. It may block.
+    /// How many referrals wait for the caller. It may block.
     pub fn pending(&self, caller: &Caller) -> Result<usize> {
-        let sites = Vec::from_iter(is_doctor(caller.role).then(|| caller.site.as_str().into()));
-        REFERRALS.ordered(&self.cases.store, &PENDING, sites, None)?.map(|it| it.map(|_| 1)).sum()
+        Ok(self.waiting_for(caller)?.len())
     }
 
     /// The recent referrals, or all of those whose patient matches a text; the most pressing first. Also whether there
@@ -190,18 +191,28 @@ impl Referrals {
     /// Any page of [`Self::list`].
     pub async fn page(self: &Arc<Self>, caller: &Caller, patient: &str, paging: Paging) -> Result<Page<Referral>> {
         let (this, user, typed) = (self.clone(), caller.clone(), folded(patient));
-        let found = self.runtime.offload(move || this.search(&user, &typed)).await?;
-        let cursor = |it: &Referral| {
-            let is_pending = side_for(caller, it).is_some_and(|side| it.needs_attention(side));
-            let is_critical = is_pending && it.study_news().contains(&appointments::wire::News::Critical);
-            let urgency = if it.is_open() { it.letter().urgency as u64 } else { 0xf };
-            let rank = if is_critical { 0 } else { u64::from(!is_pending) << 4 | urgency };
-            Cursor::of(rank << 56 | !it.changed().0 << 8 >> 8, &it.id())
+        let rank = move || -> Result<Vec<_>> {
+            let found = this.search(&user, &typed)?.into_iter();
+            found.map(|referral| Ok((this.cursor(&user, &referral)?, referral))).collect()
         };
-        let page = paging.take(Cursor::sorted(found.into_iter().map(|it| (cursor(&it), it))))?;
+        let page = paging.take(Cursor::sorted(self.runtime.offload(rank).await?))?;
         let patients = Vec::from_iter(page.items.iter().map(Referral::subject));
         self.cases.audit.record_listed(caller, "referrals", patients).await?;
         Ok(page)
+    }
+
+    /// A serious result comes right after the emergencies.
+    fn cursor(&self, caller: &Caller, referral: &Referral) -> Result<Cursor> {
+        let is_pending = self.waits_for(caller, referral)?;
+        let is_critical = is_pending && referral.study_news().contains(&appointments::wire::News::Critical);
+        let is_serious = is_pending && self.gist(caller, referral)?.is_some_and(|gist| gist.risk == Risk::Serious);
+        let urgency = match (is_serious, referral.is_open()) {
+            (true, _) => 2,
+            (false, true) => 1 + 2 * referral.letter().urgency as u64,
+            (false, false) => 0xf,
+        };
+        let rank = if is_critical { 0 } else { u64::from(!is_pending) << 4 | urgency };
+        Ok(Cursor::of(rank << 56 | !referral.changed().0 << 8 >> 8, &referral.id()))
     }
 
     fn search(&self, caller: &Caller, typed: &str) -> Result<Vec<Referral>> {

@@ -116,8 +116,7 @@ impl Routing {
             let first = deadlines(&case, now)
                 .map(|(at, _)| at)
                 .chain(self.untold_here(&case).map(|it| effective(it.at, it.due, now)));
-            let news = case.record.news.values().chain(case.record.sibling_news.values());
-            let first = first.chain(news.map(|since| since.plus_ms(NEWS_MS))).min();
+            let first = first.chain(case.record.unseen_since().map(|since| since.plus_ms(NEWS_MS))).min();
             if first.is_some_and(|at| at <= now) && !self.messages.may_return(case.state.requested) {
                 retry_on_error(self.escalate(&case.id()), "a consultation's escalation")?;
             }
@@ -153,6 +152,7 @@ impl Routing {
         }
         change.record.news.retain(|_, since| now.since(*since) < NEWS_MS);
         change.record.sibling_news.retain(|_, since| now.since(*since) < NEWS_MS);
+        change.record.unread.retain(|_, since| now.since(*since) < NEWS_MS);
         self.writer.commit(change).map(drop)
     }
 

@@ -89,7 +89,7 @@ impl Steps {
                 if matches!(step, Step::Seen) {
                     match case.is_of_sibling(caller) {
                         true => change.record.sibling_news.retain(|(site, _), _| *site != caller.site),
-                        false => change.record.news.retain(|it, _| it.is_about_delivery()),
+                        false => change.record.mark_seen(caller, |alert| !alert.is_about_delivery()),
                     }
                     return Ok(self.cases.unreceived(caller, case).map(Event::Received));
                 }

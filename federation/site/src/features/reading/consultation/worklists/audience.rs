@@ -24,6 +24,7 @@ impl Case {
         self.may_ring()
             || state.meeting.is_open
             || !self.record.news.is_empty()
+            || !self.record.unread.is_empty()
             || !state.vacancies.is_empty()
             || (state.is_open && (state.identity != Identity::Undoubted || now >= state.due))
             || state.assignments.iter().any(|it| it.state == AssignmentState::AwaitingMaterial)

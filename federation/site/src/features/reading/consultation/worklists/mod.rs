@@ -18,6 +18,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use strum::{EnumString, IntoStaticStr};
+use tessera_clinical::consultation::Urgency;
 use tessera_federation::ConsultationId;
 use tessera_storage::engine::Batch;
 
@@ -244,7 +245,8 @@ impl Worklists {
         (cases, [requested.len() as u32, assigned.len() as u32])
     }
 
-    /// The cases of a list that are open or need attention: critical findings, and then the earliest deadline first.
+    /// The cases of a list that are open or need attention: critical findings, emergencies and grave reports, and then
+    /// the earliest deadline first.
     pub fn pressing(&self, caller: &Caller, list: List) -> Vec<Arc<Case>> {
         let mut cases = match list {
             List::Pool => self.pooled(caller).unwrap_or_default(),
@@ -253,7 +255,7 @@ impl Worklists {
         };
         cases.retain(|it| match list {
             List::Pool => true,
-            List::Requested => it.is_requested_by(caller),
+            List::Requested => it.is_requested_by(caller) && !self.only_waits_for_colleague(caller, it),
             List::Worklist => it.assignment_to(caller).is_some_and(|own| {
                 own.is_open() || (!it.is_requested_by(caller) && !self.alerts(caller, it).is_empty())
             }),
@@ -265,9 +267,15 @@ impl Worklists {
         }
         cases.sort_by_cached_key(|it| {
             let is_critical = self.alerts(caller, it).first().is_some_and(|alert| *alert <= Alert::Critical);
-            (!is_critical, !it.state.is_open, self.triage.priority(it), it.state.request.service, it.state.due)
+            let is_emergency = it.state.is_open && it.state.request.urgency == Urgency::Emergency;
+            let risk = (!is_critical, !is_emergency, self.cases.gravity(caller, it));
+            (risk, !it.state.is_open, self.triage.priority(it), it.state.request.service, it.state.due)
         });
         cases
+    }
+
+    fn only_waits_for_colleague(&self, caller: &Caller, case: &Case) -> bool {
+        !case.state.is_open && !case.record.unread.is_empty() && self.alerts(caller, case).is_empty()
     }
 
     /// One page of a list: of what is pressing, or of everything with the newest first. It may block.

@@ -33,11 +33,17 @@ impl Worklists {
         let (alerted, assigned) = (alerting.len(), own.len());
         let is_callers = |it: &Arc<Case>| {
             it.state.request.requester.is(&caller.site, &caller.user)
+                || !it.unread_by(caller).is_empty()
                 || it.assignment_to(caller).is_some_and(|own| own.is_awaited())
                 || it.state.critical.iter().any(|finding| finding.told.is_none())
                 || (it.state.meeting.is_open && self.alerts(caller, it).contains(&Alert::Meeting))
         };
-        own.extend(alerting.into_iter().filter(is_callers).take(PAGE));
+        alerting.retain(is_callers);
+        alerting.sort_by_cached_key(|case| {
+            let is_ringing = case.state.critical.iter().any(|finding| finding.told.is_none());
+            (!is_ringing, self.cases.gravity(caller, case))
+        });
+        own.extend(alerting.into_iter().take(PAGE));
         let more_requested = alerted - (own.len() - assigned);
 
         // A roster that cannot be loaded must not hide the alerts.

@@ -25,7 +25,7 @@ use crate::{Caller, Result, lock};
 const ENTRIES_MAX: usize = 200;
 
 impl Referral {
-    fn told(&self) -> BTreeMap<[u8; 32], &[News]> {
+    pub(crate) fn told(&self) -> BTreeMap<[u8; 32], &[News]> {
         let mut latest = BTreeMap::new();
         for (_, step) in self.booking_steps(Side::Receiver) {
             if let Booking::Told(study, news) = step {

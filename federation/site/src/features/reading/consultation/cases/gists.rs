@@ -1,0 +1,221 @@
+//! Decides what a row of a list says of a report.
+//!
+//! A row quotes only a signed report that stands, to a doctor or nurse of the site that it was delivered to. It says
+//! nothing of a sensitive study, not even that there is something to withhold. The caller audits the list.
+
+use std::cmp::Reverse;
+
+use tessera_clinical::Day;
+use tessera_clinical::facts::is_report;
+use tessera_clinical::internal::{Gist, Risk, gist, gist_of_text};
+use tessera_policy::{Identifier, Role};
+
+use super::Cases;
+use crate::catalogue::renditions::{pdf_uid, source_of};
+use crate::catalogue::{self, StudyRecord};
+use crate::features::consultation::findings::{self, FindingChange};
+use crate::features::consultation::wire::{Agreement, Source};
+use crate::features::consultation::{Case, Identity, report_uids};
+use crate::features::reports;
+use crate::features::validity::{Ground, Viewer};
+use crate::ports::Images;
+use crate::{Caller, Result};
+
+/// A patient's row looks at the newest studies of these days.
+const RECENT_DAYS: i32 = 14;
+const RECENT_STUDIES_MAX: usize = 5;
+
+#[derive(Default)]
+pub struct RowGist {
+    /// `None` without a report, and for one whose conclusion cannot be read.
+    pub report: Option<Gist>,
+    /// The names of the critical findings, acknowledged or not.
+    pub critical: Vec<String>,
+}
+
+pub struct StudyGist {
+    pub study: StudyRecord,
+    pub gist: RowGist,
+}
+
+impl RowGist {
+    /// The gravest first.
+    fn order(&self) -> (bool, (Risk, bool)) {
+        (self.critical.is_empty(), order(self.report.as_ref()))
+    }
+}
+
+/// The gravest first. A report that cannot be read comes before one in which nothing was found.
+fn order(report: Option<&Gist>) -> (Risk, bool) {
+    report.map_or((Risk::Abnormal, true), |report| (report.risk, false))
+}
+
+fn may_read_gists(caller: &Caller) -> bool {
+    matches!(caller.role, Role::Physician | Role::Radiologist | Role::Nurse)
+}
+
+impl Cases {
+    pub(crate) fn gist_of(&self, impression: &str, advice: &str) -> Result<Option<Gist>> {
+        Ok(gist(impression, advice, &self.writer.standards.consultation_settings()?.value.critical))
+    }
+
+    /// Whether this node has the study, and it is sensitive.
+    pub(crate) fn is_sensitive(&self, uid: &str) -> Result<bool> {
+        let Some(study) = catalogue::study(self.catalogue.view(), uid)? else { return Ok(false) };
+        Ok(!self.holder.authoriser.classifier.classify(&study)?.class.is_ordinary())
+    }
+
+    /// A report may speak of its priors. Only a study's holder knows its class, so elsewhere a signed form stands for it.
+    fn has_sensitive_study(&self, case: &Case) -> Result<bool> {
+        let is_signed = case.state.request.agreement == Agreement::SignedForm;
+        for study in &case.state.studies {
+            let is_here = case.is_own() && !matches!(study.source, Source::Elsewhere { .. });
+            if (is_here && self.is_sensitive(study.uid.as_str())?) || (!is_here && is_signed) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn may_describe(&self, caller: &Caller, case: &Case) -> Result<bool> {
+        let state = &case.state;
+        let is_void = state.is_moved || state.study().source == Source::Withdrawn;
+        if !may_read_gists(caller) || is_void || self.must_wait(caller, case) || self.has_sensitive_study(case)? {
+            return Ok(false);
+        }
+        if !case.is_own() {
+            return Ok(state.identity != Identity::InDoubt);
+        }
+        let is_doubted = state.identity != Identity::Confirmed && self.is_in_doubt(state.study().uid.as_str())?;
+        Ok(!is_doubted && self.study_of(case)?.is_some())
+    }
+
+    fn signed_gist(&self, case: &Case) -> Result<Option<Gist>> {
+        let Some(signed) = case.state.signed() else { return Ok(None) };
+        self.gist_of(&signed.report.text.impression, &signed.report.text.advice)
+    }
+
+    /// The log hears of a withdrawal only later.
+    fn has_standing_report(&self, case: &Case) -> Result<bool> {
+        let Some(signed) = case.state.signed().filter(|signed| !signed.is_withdrawn) else { return Ok(false) };
+        signed.version.map_or(Ok(false), |version| Ok(!self.is_withdrawn_from_study(case, version)?))
+    }
+
+    /// An expert's row has no report, and only the critical findings that the expert's site has raised. It may block.
+    pub(crate) fn case_gist(&self, caller: &Caller, case: &Case) -> Result<Option<RowGist>> {
+        let is_requester = case.is_requested_by(caller);
+        let raised = case.state.critical.iter().filter(|finding| is_requester || finding.by.site == caller.site);
+        let mut critical = Vec::from_iter(raised.map(|finding| finding.name.clone()));
+        if is_requester {
+            critical.extend(self.direct_findings(case.state.study().uid.as_str())?);
+        }
+        let has_report = is_requester && self.has_standing_report(case)?;
+        let has_content = has_report || !critical.is_empty();
+        if !has_content || self.concealed(caller, case).is_some() || !self.may_describe(caller, case)? {
+            return Ok(None);
+        }
+        let report = if has_report { self.signed_gist(case)? } else { None };
+        Ok(Some(RowGist { report, critical }))
+    }
+
+    /// Whether a new report had a critical finding, and whether it is serious. Only such a one is read from the disk.
+    pub(crate) fn gravity(&self, caller: &Caller, case: &Case) -> Reverse<(bool, bool)> {
+        let is_serious = |report: Option<Gist>| report.is_some_and(|report| report.risk == Risk::Serious);
+        let may_be_grave = case.has_new_report_for(caller)
+            && (!case.state.critical.is_empty() || self.signed_gist(case).is_ok_and(is_serious));
+        // An error only costs the row its place, and shows when the row is worded.
+        let shown = if may_be_grave { self.case_gist(caller, case).ok().flatten() } else { None };
+        Reverse(shown.map_or((false, false), |shown| (!shown.critical.is_empty(), is_serious(shown.report))))
+    }
+
+    /// The names of a study's findings without a case that still stand.
+    fn direct_findings(&self, study: &str) -> Result<Vec<String>> {
+        let mut all = findings::of_study(&self.store, study)?;
+        all.retain(|finding| {
+            let correction = finding.last(FindingChange::Withdrawn).or(finding.last(FindingChange::Disagreed));
+            correction.is_none() && !finding.is_study_deleted()
+        });
+        Ok(all.into_iter().map(|finding| finding.name).collect())
+    }
+
+    /// The gravest result among the recent studies that the caller's site has made of a patient. It blocks.
+    pub(crate) fn patient_gist(
+        &self,
+        caller: &Caller,
+        patient: &Identifier,
+        images: &dyn Images,
+    ) -> Result<Option<StudyGist>> {
+        if !may_read_gists(caller) || self.accounts.is_restricted() {
+            return Ok(None);
+        }
+        let mut results = Vec::new();
+        for study in self.recent_studies(caller, patient)? {
+            let found = self.study_gist(caller, &study.description.study, images)?;
+            results.extend(found.map(|gist| StudyGist { study, gist }));
+        }
+        Ok(results.into_iter().min_by_key(|result| result.gist.order()))
+    }
+
+    /// The newest first.
+    fn recent_studies(&self, caller: &Caller, patient: &Identifier) -> Result<Vec<StudyRecord>> {
+        let orders = &self.laboratory.orders;
+        let today = self.writer.standards.today()?;
+        let mut aliases = self.holder.validity.input.aliases(patient)?;
+        // Strangers share a placeholder.
+        aliases.retain(|alias| alias.defect().is_none());
+        let mut studies = orders.studies_of(&caller.site, &aliases)?;
+        studies.retain(|study| {
+            Day::parse(&study.description.study_date).is_some_and(|day| today.since(day) <= RECENT_DAYS)
+        });
+        studies.sort_by_key(|study| Reverse((study.description.study_date.clone(), study.first_received_ms)));
+        studies.truncate(RECENT_STUDIES_MAX);
+        Ok(studies)
+    }
+
+    fn study_gist(&self, caller: &Caller, uid: &str, images: &dyn Images) -> Result<Option<RowGist>> {
+        let grounds = [Ground::Released(uid.into()), Ground::Undoubted(uid.into())];
+        if self.is_sensitive(uid)?
+            || self.holder.validity.check(Viewer::Node, &grounds)?.is_some()
+            || catalogue::declared::is_deleted(self.catalogue.view(), uid)?
+        {
+            return Ok(None);
+        }
+        let mut critical = self.direct_findings(uid)?;
+        let mut found = Vec::new();
+        let mut of_cases = Vec::new();
+        for case in self.book.with_study(uid)?.iter().filter(|case| case.state.study().uid.as_str() == uid) {
+            let versions = case.state.reports.iter().filter_map(|report| report.version);
+            of_cases.extend(versions.map(|version| report_uids(case.id(), version).1));
+            let Some(row) = self.case_gist(caller, case)? else { continue };
+            critical.extend(row.critical);
+            found.extend(row.report.map(Some));
+        }
+        found.extend(self.filed_gists(uid, &of_cases, images)?);
+        if found.is_empty() && critical.is_empty() {
+            return Ok(None);
+        }
+        let report = found.into_iter().min_by_key(|report| order(report.as_ref())).flatten();
+        Ok(Some(RowGist { report, critical }))
+    }
+
+    /// One for each current report of an own study, apart from the `known` ones and from renditions.
+    fn filed_gists(&self, uid: &str, known: &[String], images: &dyn Images) -> Result<Vec<Option<Gist>>> {
+        let view = self.catalogue.view();
+        let mut documents = Vec::new();
+        for series in catalogue::series_of(view, uid)?.iter().filter(|series| !series.has_images()) {
+            documents.extend(catalogue::objects_of(view, uid, Some(series.description.series.as_str()))?);
+        }
+        documents.retain(|document| is_report(&document.description.sop_class));
+        let settings = self.writer.standards.consultation_settings()?;
+        let mut gists = Vec::new();
+        for report in reports::current(images, &documents)? {
+            let sop = &report.description.sop_instance;
+            let is_known = known.iter().any(|text| text == sop || pdf_uid(text) == *sop);
+            if !is_known && source_of(&documents, sop).is_none() {
+                let text = images.report_wording(report)?;
+                gists.push(text.and_then(|text| gist_of_text(&text, &settings.value.critical)));
+            }
+        }
+        Ok(gists)
+    }
+}

@@ -1,0 +1,180 @@
+//! Who may see a report's gist on a row, how rows are ranked, and for whom a report is new.
+
+use tessera_clinical::internal::Risk;
+use tessera_policy::SensitiveMark;
+
+use super::*;
+use crate::catalogue::retired::Retirement;
+use crate::features::classification::Class;
+use crate::features::consultation::{Alert, List, report_uids};
+use crate::internal::{RowGist, case_gist, note_reports_read, patient_gist};
+use crate::tests::harness::patient;
+
+const CANCER: &str = "右肺上叶结节，考虑肺癌。";
+const NO_MASS: &str = "右肺未见占位。";
+
+impl World {
+    pub(in crate::tests) fn add_physician(&self, at: usize, user: &str) {
+        let password = "长城 correct horse".to_owned().into();
+        let roles = [Role::Physician].into();
+        let account =
+            NewAccount { name: user.into(), display_name: String::new(), site: None, roles, title: None, password };
+        ok(self[at].users.accounts.add(&self[at].caller(), account));
+    }
+}
+
+impl Alliance {
+    fn sign(&self, user: &str, id: &str, impression: &str) {
+        self.fetch(user, id, self.seen_by(user, id).state.study().uid.as_str()).unwrap();
+        self.submit(user, id, Submission { is_confirmed: true, ..report(impression) }).unwrap();
+    }
+
+    fn reported(&self, study: &str, impression: &str) -> String {
+        let id = self.accepted_by("chest", new_case(study, Service::Difficult));
+        self.sign("chest", &id, impression);
+        id
+    }
+
+    fn correct(&self, id: &str, impression: &str) {
+        let correction = Submission { reason: "笔误".into(), is_confirmed: true, ..report(impression) };
+        self.submit("chest", id, correction).unwrap();
+    }
+
+    /// The case is not read, because that would bring it up to date.
+    fn row(&self, node: usize, caller: &Caller, id: &str) -> Option<RowGist> {
+        let case = self.at(node).find(caller, id).unwrap();
+        case_gist(&self[node], caller, &case).unwrap()
+    }
+
+    fn quote(&self, id: &str) -> Option<String> {
+        Some(self.row(CLINIC, &self.user("doctor").1, id)?.report?.quote)
+    }
+
+    fn todays_quote(&self, role: Role) -> Option<String> {
+        let found = patient_gist(&self[CLINIC], &self[CLINIC].signed_in("doctor", role), &patient(1)).unwrap();
+        Some(found?.gist.report?.quote)
+    }
+
+    pub(super) fn mark(&self, study: &str) {
+        let class = Class { marks: [SensitiveMark::Hiv].into(), ..Class::default() };
+        ok(self[CLINIC].access.sensitivity.set_override(&self[CLINIC].caller(), study, Some(class), "asked"));
+    }
+}
+
+#[test]
+fn a_row_quotes_only_the_signed_report_that_was_delivered_and_stands() {
+    let alliance = Alliance::new();
+    let id = alliance.request(new_case(CHEST, Service::Hosted)).unwrap();
+    alliance.sign("resident", &id, CANCER);
+    assert_eq!(alliance.quote(&id), None, "a preliminary report");
+
+    alliance.act("auditor", &id, Step::Decline { reason: "不在院".into() }).unwrap();
+    alliance.fetch("chest", &id, CHEST).unwrap();
+    alliance.cut_off(&[CLINIC]);
+    alliance.sign("chest", &id, CANCER);
+    assert_eq!(alliance.quote(&id), None, "it has not arrived");
+    alliance.cut_off(&[]);
+    alliance.settle();
+    for (role, may_see) in [
+        (Role::Physician, true),
+        (Role::Nurse, true),
+        (Role::Technologist, false),
+        (Role::Registrar, false),
+        (Role::Service, false),
+    ] {
+        assert_eq!(alliance.row(CLINIC, &alliance[CLINIC].signed_in("colleague", role), &id).is_some(), may_see);
+        assert_eq!(alliance.todays_quote(role).as_deref(), may_see.then_some(CANCER), "{role:?}");
+    }
+    assert!(alliance.row(C, &alliance.user("chest").1, &id).is_none(), "an expert hears of no opt-out or new mark");
+
+    alliance.correct(&id, NO_MASS);
+    assert_eq!(alliance.quote(&id).as_deref(), Some(NO_MASS));
+    let (_, filed) = report_uids(id.parse().unwrap(), 3);
+    alliance.store_report(&filed);
+    alliance[CLINIC].base.catalogue.retire_objects(CHEST, &[filed], Retirement::Withdrawn, alliance.now().0).unwrap();
+    assert_eq!([alliance.quote(&id), alliance.todays_quote(Role::Physician)], [None, None]);
+}
+
+#[test]
+fn a_grave_report_comes_first_and_a_sensitive_one_shows_nothing() {
+    let alliance = Alliance::new();
+    let studies = ["1.2.21", "1.2.22"];
+    studies.iter().for_each(|study| alliance[CLINIC].store_quiet(scan(study, 1, "胸部CT平扫")));
+    alliance.register(CLINIC);
+    let plain = alliance.reported(CHEST, NO_MASS);
+    alliance.pass(1);
+    let serious = alliance.reported(studies[0], CANCER);
+    alliance.pass(1);
+    let critical = alliance.reported(studies[1], CANCER);
+    alliance.act("chest", &critical, Step::Critical { code: String::new(), text: "气胸".into() }).unwrap();
+    let finding = alliance.seen_by("doctor", &critical).state.critical[0].id;
+    alliance.act("nurse", &critical, Step::Acknowledge { finding, note: String::new() }).unwrap();
+
+    let (service, doctor) = alliance.user("doctor");
+    let orders = || {
+        let lists = [service.waiting_for(&doctor).own, service.pressing(&doctor, List::Requested)];
+        lists.map(|cases| Vec::from_iter(cases.iter().map(|case| case.id().to_string())))
+    };
+    let marks = |id: &str| {
+        let row = alliance.row(CLINIC, &doctor, id)?;
+        Some((row.critical.len(), row.report?.risk))
+    };
+    assert_eq!(orders(), [[critical.as_str(), &serious, &plain]; 2]);
+    assert_eq!(
+        [marks(&critical), marks(&serious), marks(&plain)],
+        [Some((1, Risk::Serious)), Some((0, Risk::Serious)), Some((0, Risk::Unmarked))]
+    );
+    assert_eq!(alliance.todays_quote(Role::Physician).as_deref(), Some(CANCER));
+
+    studies.iter().for_each(|study| alliance.mark(study));
+    assert_eq!(orders(), [[plain.as_str(), &serious, &critical]; 2], "the order would betray them");
+    assert!([&critical, &serious].iter().all(|id| alliance.row(CLINIC, &doctor, id).is_none()));
+    assert_eq!(alliance.todays_quote(Role::Physician).as_deref(), Some(NO_MASS));
+}
+
+#[test]
+fn a_patients_row_quotes_a_filed_report_of_this_site_alone() {
+    let alliance = Alliance::new();
+    let filed = format!("影像所见：结节影。\n诊断意见：{CANCER}");
+    alliance.report_on(CLINIC, scan(CHEST, 1, "胸部CT平扫"), &filed);
+    assert_eq!(alliance.todays_quote(Role::Physician).as_deref(), Some(CANCER));
+    assert!(patient_gist(&alliance[B], &alliance[B].physician(), &patient(1)).unwrap().is_none());
+    alliance.executor.advance(15 * crate::DAY_MS);
+    alliance.commit();
+    assert_eq!(alliance.todays_quote(Role::Physician), None);
+}
+
+#[test]
+fn a_report_is_new_for_its_doctor_until_they_have_read_it_anywhere() {
+    let mut alliance = Alliance::new();
+    alliance.add_physician(CLINIC, "doctor");
+    let id = alliance.reported(CHEST, CANCER);
+    let listed = |alliance: &Alliance| {
+        ["doctor", "colleague"].map(|user| {
+            let (service, caller) = alliance.user(user);
+            let count = service.pressing(&caller, List::Requested).len();
+            assert_eq!(service.first_alerting(&caller, 0).1[0] as usize, count, "the menu agrees with the list");
+            count
+        })
+    };
+    let read = |alliance: &Alliance, user: &str, version: u32| {
+        let (_, sop) = report_uids(id.parse().unwrap(), version);
+        ok(note_reports_read(&alliance[CLINIC], &alliance.user(user).1, CHEST, &[sop]));
+    };
+    assert_eq!(listed(&alliance), [1, 1]);
+    alliance.act("colleague", &id, Step::Seen).unwrap();
+    alliance.world.restart(CLINIC);
+    assert_eq!(listed(&alliance), [1, 0]);
+    read(&alliance, "doctor", 1);
+    assert_eq!(listed(&alliance), [0, 0]);
+    assert!(alliance.at(CLINIC).book.active().is_empty());
+
+    alliance.correct(&id, NO_MASS);
+    read(&alliance, "doctor", 1);
+    read(&alliance, "colleague", 2);
+    assert_eq!(listed(&alliance), [1, 0], "the replaced version is not the correction");
+    let (service, doctor) = alliance.user("doctor");
+    assert!(service.alerts(&doctor, &alliance.seen_by("doctor", &id)).contains(&Alert::Corrected));
+    alliance.pass(7 * 24 * 60 + 1);
+    assert_eq!(listed(&alliance), [0, 0], "news expires, so that the lists do not grow");
+}

@@ -1,0 +1,102 @@
+//! The lists whose rows say what a report has found.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use tessera_clinical::internal::Risk;
+use tessera_site::internal::RowGist;
+use utoipa::ToSchema;
+
+use crate::consultation::CaseList;
+use crate::operation::operations;
+use crate::paging::{Page, Window};
+use crate::patients::TodaysPatients;
+use crate::pool::CaseSearch;
+use crate::referrals::{ReferralSearch, ReferralSummary};
+use crate::states::states;
+use crate::work::WaitingCases;
+
+operations! {
+    /// Lists of cases, referrals and patients, with the gists of their reports.
+    pub trait RowApi {
+        /// The caller's assignments and requests that need attention, and the first cases of the pool.
+        #[http(Get "/consultations/waiting", Consultations)]
+        async fn waiting_cases() -> WaitingCasesView;
+
+        /// Up to 50 cases of a list that match a filter. A page of closed cases may be short although more follow.
+        #[http(Post "/consultations/search", Consultations)]
+        async fn search_cases(body: CaseSearch) -> CaseListView;
+
+        /// This site's referrals in both directions, the most pressing first.
+        #[http(Post "/patient-referrals/search/pages", Readings)]
+        async fn referral_pages(body: ReferralSearch, window: Window) -> Page<ReferralRow>;
+
+        /// The patients of the caller's open encounters and of today's orders, the latest first.
+        #[http(Get "/patients/today", Decisions)]
+        async fn todays_patients() -> TodaysPatientsView;
+    }
+}
+
+states! {
+    /// It is judged by the wording, so `unmarked` does not mean normal.
+    GistRisk from Risk { Serious, Abnormal, Unmarked }
+}
+
+/// What a row says of a report. A sensitive study has none.
+#[derive(Serialize, ToSchema)]
+pub struct RowFindings {
+    /// The impression's beginning. Null without a signed report whose conclusion can be read.
+    pub quote: Option<String>,
+    pub risk: Option<GistRisk>,
+    /// The names of the critical findings, acknowledged or not.
+    pub critical: Vec<String>,
+}
+
+impl From<RowGist> for RowFindings {
+    fn from(RowGist { report, mut critical }: RowGist) -> Self {
+        critical.sort();
+        critical.dedup();
+        let (quote, risk) = report.map(|report| (report.quote, report.risk.into())).unzip();
+        Self { quote, risk, critical }
+    }
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct WaitingCasesView {
+    #[serde(flatten)]
+    pub cases: WaitingCases,
+    /// By case ID.
+    pub findings: BTreeMap<String, RowFindings>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct CaseListView {
+    #[serde(flatten)]
+    pub cases: CaseList,
+    /// By case ID.
+    pub findings: BTreeMap<String, RowFindings>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct ReferralRow {
+    #[serde(flatten)]
+    pub summary: ReferralSummary,
+    pub findings: Option<RowFindings>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct TodaysPatientsView {
+    #[serde(flatten)]
+    pub list: TodaysPatients,
+    /// By `patient`: the gravest result among this site's studies of the last 14 days.
+    pub results: BTreeMap<String, RecentResult>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct RecentResult {
+    /// YYYYMMDD.
+    pub study_date: String,
+    pub modalities: Vec<String>,
+    pub description: String,
+    pub findings: RowFindings,
+}
