@@ -4,13 +4,18 @@ import { Button, Table, type TableProps } from 'antd';
 import { type ReactNode, useEffect } from 'react';
 import { type TextKey, useText } from '../i18n';
 import { Failure, Notice } from './feedback';
+import { type Placed, SteadyList, traceProps, useSteadyRows } from './steady_rows';
 
 export type Column<Row> = [title: TextKey, cell: (row: Row) => ReactNode];
 
 /** For long lists that arrive whole. */
 export const PAGINATION = { hideOnSinglePage: true, pageSize: 25, showSizeChanger: false };
 
-type Props<Row> = { columns: Column<Row>[] } & Pick<TableProps<Row>, 'rowSelection' | 'rowClassName' | 'loading' | 'pagination'>;
+interface Props<Row> extends Pick<TableProps<Row>, 'rowSelection' | 'rowClassName' | 'loading' | 'pagination'> {
+  columns: Column<Row>[];
+  /** Words a row that must be seen at once, although the rows under the pointer stay where they are. */
+  alarmOf?: (row: Row) => string | undefined;
+}
 
 /**
  * With positions as keys, a reload would move an open confirmation to whichever row took its place.
@@ -28,22 +33,28 @@ function uniqueKeys<Row>(rows: Row[], keyOf: (row: Row) => string): Map<Row, str
 
 export function DataTable<Row extends object>(props: Props<Row> & { rows: Row[]; keyOf?: (row: Row) => string }) {
   const { t } = useText();
-  const { rows, columns, keyOf = (row: Row) => JSON.stringify(row), ...table } = props;
-  const keys = uniqueKeys(rows, keyOf);
+  const { rows, columns, alarmOf, keyOf = (row: Row) => JSON.stringify(row), ...table } = props;
+  const keyed = new Map([...uniqueKeys(rows, keyOf)].map(([row, key]) => [key, row]));
+  // Without keys, a row that has changed cannot be told from a new one.
+  const { placed, frame } = useSteadyRows(keyed, { isSettled: !!props.keyOf && !table.loading, alarmOf });
+  const places = new Map<Row, Placed<Row>>(placed.map(place => [place.row, place]));
   return (
-    <Table<Row>
-      size="middle"
-      pagination={false}
-      locale={{ emptyText: table.loading ? ' ' : <span className="muted">{t('empty')}</span> }}
-      dataSource={rows}
-      rowKey={row => keys.get(row) ?? keyOf(row)}
-      columns={columns.map(([key, cell]) => ({
-        key,
-        title: t(key),
-        render: (_, row) => <div className="cell" data-label={t(key)}><div>{cell(row)}</div></div>,
-      }))}
-      {...table}
-    />
+    <SteadyList frame={frame}>
+      <Table<Row>
+        size="middle"
+        pagination={false}
+        locale={{ emptyText: table.loading ? ' ' : <span className="muted">{t('empty')}</span> }}
+        dataSource={placed.map(place => place.row)}
+        rowKey={row => places.get(row)?.key ?? keyOf(row)}
+        onRow={row => traceProps(!!places.get(row)?.isGone)}
+        columns={columns.map(([key, cell]) => ({
+          key,
+          title: t(key),
+          render: (_, row) => <div className="cell" data-label={t(key)}><div>{cell(row)}</div></div>,
+        }))}
+        {...table}
+      />
+    </SteadyList>
   );
 }
 

@@ -5,6 +5,7 @@ import { useEffect, useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { caseRoute, CASES, isOpen, readingStateOf, type Summary } from '../../api/consultation';
 import { Failure } from '../../components/feedback';
+import { type Findings, hadCritical, RowFindings } from '../../components/row_findings';
 import { type Column, PagedTable, usePages } from '../../components/table';
 import { formatMinute } from '../../format';
 import { useText } from '../../i18n';
@@ -14,9 +15,10 @@ import { type Filter, Filters, PatientSearch, savedFilter, saveFilter } from './
 import { HeldReadings, UnsentReadings } from './identity';
 import { openCase } from './next';
 import { PatientRequests } from './patient_requests';
-import { Deadlines, isOwnReading, patientOf, StateTags, studyOf, UrgencyTag } from './summary';
+import { Deadlines, hasReport, isOwnReading, isRinging, patientOf, StateTags, studyOf, UrgencyTag } from './summary';
 
 type List = 'requested' | 'worklist' | 'pool';
+type Row = Summary & { findings?: Findings };
 
 export const Requested = () => <CaseList list="requested" />;
 export const Worklist = () => <CaseList list="worklist" />;
@@ -28,12 +30,20 @@ function useCases(list: List, all: boolean, filter: Filter) {
   const [unsent, setUnsent] = useState<Schema['HeldReading'][]>([]);
   const pages = usePages([CASES, list, all, filter], async ({ query: { cursor } }) => {
     const body = { list, all, filter, cursor: cursor ? Number(cursor) : undefined };
-    const { items, next, held = [], unsent = [] } = await call(api.POST('/consultations/search', { body, ...BACKGROUND }));
+    const { items, next, findings, held = [], unsent = [] } = await call(api.POST('/consultations/search', { body, ...BACKGROUND }));
     if (!cursor) setHeld(held);
     if (!cursor) setUnsent(unsent);
-    return { items, next: next?.toString(), truncated: false };
+    return { items: items.map((summary): Row => ({ ...summary, findings: findings[summary.id] })), next: next?.toString(), truncated: false };
   });
   return { held, unsent, pages };
+}
+
+function useAlarm() {
+  const { t } = useText();
+  return (row: Row) => {
+    if (isRinging(row) || hadCritical(row.findings)) return `${t('criticalFinding')} · ${patientOf(row)}`;
+    return isOpen(row) && row.urgency === 'emergency' ? `${t('rowEmergency')} · ${patientOf(row)}` : undefined;
+  };
 }
 
 function CaseList({ list }: { list: List }) {
@@ -54,7 +64,7 @@ function CaseList({ list }: { list: List }) {
         <PatientSearch onSearch={setPatient} />
         <Radio.Group value={all} onChange={event => setAll(event.target.value)} options={views} />
       </div>
-      <PagedTable pages={pages} keyOf={row => row.id} rowClassName={rowClassName} columns={useColumns(list)} />
+      <PagedTable pages={pages} keyOf={row => row.id} rowClassName={rowClassName} columns={useColumns(list)} alarmOf={useAlarm()} />
       {all && !!patient && pages.query.hasNextPage && <p className="muted">{t('olderCasesUnsearched')}</p>}
       {list === 'worklist' && <Pool count={pool} patient={patient} />}
     </>
@@ -77,6 +87,7 @@ function Pool({ count, patient }: { count: number; patient: string }) {
     onError: () => window.scrollTo(0, 0),
   });
   const columns = useColumns('pool', id => take.isPending || take.mutate(id));
+  const alarmOf = useAlarm();
   if (!count && !pages.rows.length && !pages.query.error) return <Failure error={take.error} />;
   return (
     <section className="stack" aria-label={t('readingPool')}>
@@ -86,15 +97,15 @@ function Pool({ count, patient }: { count: number; patient: string }) {
         <Button type="primary" loading={take.isPending} disabled={!pages.rows.length} onClick={() => take.mutate(undefined)}>{t('startReading')}</Button>
       </div>
       <Failure error={take.error} />
-      <PagedTable pages={pages} keyOf={row => row.id} rowClassName={rowClassName} columns={columns} />
+      <PagedTable pages={pages} keyOf={row => row.id} rowClassName={rowClassName} columns={columns} alarmOf={alarmOf} />
     </section>
   );
 }
 
-function useColumns(list: List, onTake?: (id: string) => void): Column<Summary>[] {
+function useColumns(list: List, onTake?: (id: string) => void): Column<Row>[] {
   const { t, term } = useText();
   const twoLines = (first?: string, second?: string) => <div className="slim">{first}<p className="muted small">{second}</p></div>;
-  const ownColumns: Column<Summary>[] = list === 'requested'
+  const ownColumns: Column<Row>[] = list === 'requested'
     ? [['expert', row => row.expert && twoLines(row.expert.name, row.expert.site_name)]]
     : [['ownTask', ({ own, pooled }) => (onTake ? pooled && term('duty', pooled) : own && twoLines(term('duty', own.duty), term('readingState', readingStateOf(own))))]];
   return [
@@ -104,7 +115,12 @@ function useColumns(list: List, onTake?: (id: string) => void): Column<Summary>[
         <p className="muted small">{[term('sex', row.sex), row.patient_id].filter(Boolean).join(' · ')}</p>
       </div>
     )],
-    ['study', row => twoLines(studyOf(row), term('specialty', row.specialty))],
+    [list === 'requested' ? 'rowStudyAndResult' : 'study', row => (
+      <>
+        {twoLines(studyOf(row), row.findings?.quote ? undefined : term('specialty', row.specialty))}
+        <RowFindings findings={row.findings} hasReport={list === 'requested' && hasReport(row)} />
+      </>
+    )],
     ['service', row => <div className="slim">{isOwnReading(row) ? t('ownReading') : term('service', row.service)} <UrgencyTag of={row} /></div>],
     ['requestedBy', row => twoLines(list !== 'requested' ? row.requester.site_name : row.requester.name, formatMinute(row.requested))],
     ...ownColumns,

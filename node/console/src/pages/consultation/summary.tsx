@@ -7,13 +7,17 @@ import { useText } from '../../i18n';
 import { useChanges } from './changes';
 
 const SOON_S = 600;
-const STATE_TONES: Record<string, string> = { unassigned: 'caution', 'awaiting-material': 'caution', reported: 'good', cancelled: 'plain' };
-const ALERT_TONES: Record<string, string> = { report: 'good', meeting: 'caution', cancelled: 'plain' };
+const STATE_TONES: Record<string, string> = { unassigned: 'caution', 'awaiting-material': 'caution', reported: 'plain', cancelled: 'plain' };
+/** A new report is not green, because its news may be bad. */
+const ALERT_TONES: Record<string, string> = { report: 'own', meeting: 'caution', cancelled: 'plain' };
 
 export const patientOf = (it: Summary) => formatName(it.patient_name) || it.patient_id || '—';
 export const studyOf = (it: { modality: string; description: string }) => `${it.modality} ${it.description}`.trim();
 /** The node records a hospital's own reading as hosted by itself. */
 export const isOwnReading = (it: Summary) => !!it.in_house;
+/** A report that stands has come back. */
+export const hasReport = (summary: Summary) => summary.state === 'reported' && !summary.moved && !summary.alerts.includes('report-withdrawn');
+export const isRinging = (summary: Summary) => summary.alerts.some(alert => alert.startsWith('critical'));
 
 /** Says that a case's study is now another patient's, if it is. */
 export function useMove() {
@@ -66,13 +70,18 @@ export function UrgencyTag({ of: { urgency } }: { of: Summary }) {
   return urgency !== 'routine' && <span className={`tag ${urgency === 'emergency' ? 'alarm' : 'caution'}`}>{term('urgency', urgency)}</span>;
 }
 
+export function AlertTags({ alerts }: { alerts: Summary['alerts'] }) {
+  const { term } = useText();
+  return alerts.map(alert => <span key={alert} className={`tag ${ALERT_TONES[alert] ?? 'alarm'}`}>{term('caseAlert', alert)}</span>);
+}
+
 export function StateTags({ of }: { of: Summary }) {
   const [{ t, term }, { state, alerts, pooled }] = [useText(), of];
   return (
     <>
       {hasLeft(of) ? <span className="tag plain">{t('meetingPartOver')}</span>
         : <span className={`tag ${STATE_TONES[state] ?? 'own'}`}>{term('consultationState', pooled ? `pooled-${pooled}` : state)}</span>}
-      {alerts.filter(it => it !== state).map(it => <span key={it} className={`tag ${ALERT_TONES[it] ?? 'alarm'}`}>{term('caseAlert', it)}</span>)}
+      <AlertTags alerts={alerts.filter(alert => alert !== state)} />
     </>
   );
 }

@@ -33,7 +33,7 @@ export const UNOPENED_FINDINGS: Source = {
       const common = { rank: 'critical', title: t('findingUnopened'), verb: 'findingRead' } as const;
       if (summary) {
         const subject = moveOf(summary) || patientIn(summary);
-        return [{ ...common, id: summary.id, subject, detail: joined(studyOf(summary), formatTime(time)), open: { route: caseRoute(summary.id) } }];
+        return [{ ...common, id: summary.id, caseId: summary.id, subject, detail: joined(studyOf(summary), formatTime(time)), open: { route: caseRoute(summary.id) } }];
       }
       if (!finding) return [];
       const open = { dialog: (close: () => void) => <FindingDialog finding={finding} onClose={close} /> };

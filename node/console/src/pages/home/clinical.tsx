@@ -6,6 +6,7 @@ import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { caseRoute, isOpen, isOpenAssignment, type Summary } from '../../api/consultation';
 import { TOPICS } from '../../api/topics';
 import { Dialog, FormDialog } from '../../components/form';
+import { type Findings, hadCritical, isSerious } from '../../components/row_findings';
 import { formatDate, formatName } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
@@ -13,13 +14,15 @@ import { useChanges, useIsVisible } from '../consultation/changes';
 import { HeldDialog } from '../consultation/identity';
 import { openCase } from '../consultation/next';
 import { PatientRequests } from '../consultation/patient_requests';
-import { studyOf, UrgencyTag, useMove } from '../consultation/summary';
+import { AlertTags, hasReport, isRinging, studyOf, UrgencyTag, useMove } from '../consultation/summary';
 import { useFollowUpWork } from '../follow_ups/work';
 import { plainId } from '../patients/person';
 import { useAlerts } from '../recognition/alerts';
 import { promptRoute } from '../recognition/link';
+import { useMeaning } from '../recognition/meaning';
 import { usePendingPrompts } from '../recognition/pending';
 import { useRecalls } from '../recognition/recalls';
+import { hasCriticalNews, hasResult, isPressing } from '../referrals/parts';
 import { counted, joined, patientIn, type Rank, type Source, type Task, useList, type Work } from './work';
 
 const REFERRALS_MAX = 20;
@@ -29,31 +32,34 @@ export const takeCase = (id: string) => call(api.POST('/consultations/{id}/take'
 
 const personIn = (it: Pick<Schema['Prompt'], 'patient' | 'person'>) => joined(formatName(it.person?.name ?? ''), plainId(it.patient));
 
-function rankOf({ alerts, urgency, overdue, state }: Summary): Rank {
-  if (alerts.some(it => it.startsWith('critical'))) return 'critical';
+function rankOf(summary: Summary, findings?: Findings): Rank {
+  const { alerts, urgency, overdue, state } = summary;
+  if (isRinging(summary) || (hadCritical(findings) && state === 'reported')) return 'critical';
   if (state === 'cancelled') return 'later';
   if (urgency === 'emergency' || alerts.includes('suspected')) return 'emergency';
+  if (hadCritical(findings) || isSerious(findings)) return 'urgent';
   return urgency !== 'routine' || overdue || alerts.some(it => !ORDINARY_ALERTS.includes(it)) ? 'urgent' : 'routine';
 }
 
 function useCaseTask() {
   const [{ t, term }, moveOf] = [useText(), useMove()];
-  return (it: Summary, isPooled: boolean): Task => {
+  return (it: Summary, isPooled: boolean, findings?: Findings): Task => {
     const own = isOpenAssignment(it.own) ? it.own : undefined;
-    const [duty, rank] = [isPooled ? (it.pooled ?? 'write') : own?.duty, rankOf(it)];
+    const [duty, rank] = [isPooled ? (it.pooled ?? 'write') : own?.duty, rankOf(it, findings)];
     const isOffered = own?.state === 'offered' && !own.taken;
-    const alerts = it.alerts.map(alert => term('caseAlert', alert));
     const step = isOffered ? t('taskAnswerCase') : own?.state === 'awaiting-material' ? t('taskAwaitMaterial') : duty && term('duty', duty);
-    const [title = t('consultation'), ...others] = step ? [step, ...alerts] : alerts;
+    const [first] = it.alerts;
+    const isReport = !duty && hasReport(it);
     return {
-      id: `${it.id}/${isPooled}`, rank, title,
+      id: it.id, caseId: it.id, rank, findings, hasReport: isReport,
+      title: step || (first ? term('caseAlert', first) : t('consultation')),
       subject: moveOf(it) || patientIn(it),
       detail: joined(studyOf(it), duty ? it.requester.site_name : it.expert?.site_name),
-      tags: <><UrgencyTag of={it} />{others.map(text => <span key={text} className="tag alarm">{text}</span>)}</>,
+      tags: <><UrgencyTag of={it} /><AlertTags alerts={it.alerts.slice(step ? 0 : 1)} /></>,
       // The report's deadline would suggest that a critical finding can wait.
       due: rank === 'critical' || !isOpen(it) ? undefined : isOffered ? own.answer_by : (own?.due ?? it.due),
       since: it.requested, sinceText: 'homeRequested',
-      verb: duty ? 'homeRead' : undefined,
+      verb: duty ? 'homeRead' : isReport && !isRinging(it) ? 'homeReadReport' : undefined,
       open: isPooled ? { act: () => takeCase(it.id) } : { route: caseRoute(it.id) },
     };
   };
@@ -68,7 +74,7 @@ function useCases(): Work {
     enabled: isVisible && !isLocked,
   });
   if (!query.data) return { query };
-  const { own, pooled, held, more_to_read: toRead, more_requested: requested } = query.data;
+  const { own, pooled, held, findings, more_to_read: toRead, more_requested: requested } = query.data;
   const confirmations = held.filter(() => may('readings')).map((it): Task => ({
     id: it.study_uid, rank: 'urgent', title: t('taskHeld'), subject: patientIn(it), detail: studyOf(it), since: it.received,
     open: { dialog: close => <HeldDialog study={it} onClose={close} /> },
@@ -78,7 +84,11 @@ function useCases(): Work {
   if (toRead) notes.push({ route: 'worklist', text: t('homeMoreToRead', { count: toRead }) });
   if (isPoolUnknown) notes.push({ route: 'worklist', text: t('homeFailed', { page: t('readingPool') }) });
   if (requested) notes.push({ route: 'consultations', text: t('homeMoreRequested', { count: requested }) });
-  return { query, notes, isCut: isPoolUnknown, tasks: [...own.map(it => taskOf(it, false)), ...pooled.map(it => taskOf(it, true)), ...confirmations] };
+  // A case that the caller can take is listed as such, although they may also have requested it.
+  const unpooled = own.filter(summary => isRinging(summary) || !pooled.some(({ id }) => id === summary.id));
+  const takeable = pooled.filter(summary => !unpooled.some(({ id }) => id === summary.id));
+  const cases = [...unpooled, ...takeable].map(summary => taskOf(summary, takeable.includes(summary), findings[summary.id]));
+  return { query, notes, isCut: isPoolUnknown, tasks: [...cases, ...confirmations] };
 }
 
 function useCaseCounts() {
@@ -100,10 +110,18 @@ function usePatientRequests(): Work {
   return { query, tasks };
 }
 
+/** Says so if the item is only the usual meaning of the order. The menu's count does not render it, and so asks nothing. */
+function PromptItem({ prompt }: { prompt: Schema['Prompt'] }) {
+  const { t } = useText();
+  const item = useNames().nameOf(prompt.item);
+  const order = useMeaning(prompt, 0).data?.assumed_from;
+  return order ? t('homeAssumedItem', { order, item }) : item;
+}
+
 function usePrompts(query: ReturnType<typeof useAlerts>, title: 'taskPrompt' | 'taskAlert'): Work {
-  const [{ t }, { nameOf }] = [useText(), useNames()];
+  const { t } = useText();
   const tasks = query.data?.map((it): Task => ({
-    id: it.id, rank: 'urgent', title: t(title), subject: personIn(it), detail: nameOf(it.item), since: it.alerts.at(-1)?.time ?? it.time,
+    id: it.id, rank: 'urgent', title: t(title), subject: personIn(it), detail: <PromptItem prompt={it} />, since: it.alerts.at(-1)?.time ?? it.time,
     open: { route: promptRoute(it.id) },
   }));
   return { query, tasks };
@@ -147,17 +165,22 @@ async function readReferrals() {
   return { waiting, isCut: count > waiting.length };
 }
 
+function referralRank(referral: Schema['Page_ReferralRow']['items'][number]): Rank {
+  if (hasCriticalNews(referral)) return 'critical';
+  return referral.urgency === 'routine' && isSerious(referral.findings) ? 'urgent' : referral.urgency;
+}
+
 function useReferrals(): Work {
   const { t, term } = useText();
   const query = useQuery({ queryKey: [...TOPICS.referrals, 'list'], queryFn: readReferrals, enabled: !useSession().isLocked });
   const tasks = query.data?.waiting.map((it): Task => ({
-    id: it.id, rank: it.news?.[0]?.kind === 'critical' ? 'critical' : it.urgency,
+    id: it.id, rank: referralRank(it), findings: it.findings, hasReport: hasResult(it),
     title: t(!it.outgoing && it.state === 'waiting' ? 'taskReferral' : 'taskReferralNews'),
     subject: personIn(it), detail: joined(it.wanted, it.outgoing ? it.to_name : it.by.site_name), since: it.sent, sinceText: 'homeRequested',
     tags: (
       <>
         {it.urgency !== 'routine' && <span className="tag alarm">{term('urgency', it.urgency)}</span>}
-        {it.news?.map(({ kind }, index) => <span key={index} className="tag caution">{term('bookingNews', kind)}</span>)}
+        {it.news?.map((news, index) => <span key={index} className={isPressing(news) ? 'tag alarm' : 'tag plain'}>{term('bookingNews', news.kind)}</span>)}
       </>
     ),
     open: { route: `referral/${it.id}` },

@@ -2,6 +2,7 @@
 import { useQuery, type UseQueryResult } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import type { Schema } from '../../api/client';
+import { byGravity, type Findings } from '../../components/row_findings';
 import type { Feature } from '../../enabled';
 import { formatName } from '../../format';
 import type { TextKey } from '../../i18n';
@@ -24,6 +25,12 @@ export interface Task {
   /** The patient, or whatever else it is about. */
   subject?: ReactNode;
   detail?: ReactNode;
+  /** What its report has found. */
+  findings?: Findings | null;
+  /** It is about a report, even if that is not quoted. */
+  hasReport?: boolean;
+  /** Tasks about the same case share a row. */
+  caseId?: string;
   tags?: ReactNode;
   since?: string | null;
   /** For a `since` that is earlier than the task itself. */
@@ -73,8 +80,9 @@ export const hasMore = (page?: { next?: string | null; truncated: boolean }) => 
 export const joined = (...parts: (string | null | undefined)[]) => parts.filter(Boolean).join(' · ');
 export const patientIn = (it: { patient_name: string; patient_id: string }) => joined(formatName(it.patient_name), it.patient_id);
 
-/** Within a rank, the earliest deadline comes first, and then the longest wait. */
+/** Within a rank, the gravest findings come first, then the earliest deadline, and then the longest wait. */
 export function byUrgency(one: Task, other: Task) {
   const time = (at?: string | null) => (at ? Date.parse(at) : Number.MAX_SAFE_INTEGER);
-  return RANKS.indexOf(one.rank) - RANKS.indexOf(other.rank) || time(one.due) - time(other.due) || time(one.since) - time(other.since);
+  return RANKS.indexOf(one.rank) - RANKS.indexOf(other.rank) || byGravity(one.findings, other.findings)
+    || time(one.due) - time(other.due) || time(one.since) - time(other.since);
 }

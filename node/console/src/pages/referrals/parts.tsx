@@ -39,6 +39,8 @@ export function TelephonePatient({ of: { booking } }: { of: Referral }) {
 }
 
 export const isPressing = (it: Schema['BookingNews']) => ['critical', 'critical-corrected', 'retracted', 'overdue'].includes(it.kind);
+export const hasCriticalNews = (summary: Summary) => !!summary.news?.some(news => news.kind === 'critical');
+export const hasResult = (summary: Summary) => summary.outgoing && summary.state === 'completed';
 
 export function Tags({ of }: { of: Summary }) {
   const { t, term } = useText();

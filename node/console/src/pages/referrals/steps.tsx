@@ -1,15 +1,17 @@
 // The buttons and forms of a referral's steps.
 import { useMutation, useQueryClient } from '@tanstack/react-query';
 import { Button, Form, Input, Spin } from 'antd';
-import { useEffect, useState } from 'react';
+import { useEffect, useRef, useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
 import { Failure, Notice } from '../../components/feedback';
 import { Field, FormDialog, TextField } from '../../components/form';
 import { formatDate, formatName, halfWidth } from '../../format';
 import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
+import { useIsVisible } from '../consultation/changes';
 import { AgreementField } from '../consultation/request';
 import { PatientLabel } from '../patients/person';
-import { LINE_CHARS_MAX, type Referral, REFERRALS, StudiesField, type Study, TelephonePatient, TEXT_CHARS_MAX, useReferralForm } from './parts';
+import { hasResult, LINE_CHARS_MAX, type Referral, REFERRALS, StudiesField, type Study, TelephonePatient, TEXT_CHARS_MAX, useReferralForm } from './parts';
 
 type Values = Schema['ReferralAction'];
 
@@ -23,6 +25,18 @@ function initialOf({ summary, steps, studies, result_agreement }: Referral): Val
     studies: studies.filter(it => !it.prior).map(it => it.study_uid),
     agreement: result_agreement ?? undefined,
   };
+}
+
+/** Opening a referral reads its result. One that arrives later waits for a click, because the page may be unattended. */
+function useReadOnOpening({ summary, known }: Referral, take: (step: Values) => void) {
+  const isVisible = useIsVisible();
+  const { isLocked } = useSession();
+  const wasShown = useRef(false);
+  useEffect(() => {
+    if (wasShown.current || !isVisible || isLocked) return;
+    wasShown.current = true;
+    if (summary.needs_attention && hasResult(summary)) take({ action: 'read', known });
+  }, [isVisible, isLocked]);
 }
 
 export function Steps({ of }: { of: Referral }) {
@@ -39,6 +53,7 @@ export function Steps({ of }: { of: Referral }) {
   }
 
   const seen = useMutation({ mutationFn: take });
+  useReadOnOpening(of, seen.mutate);
   const nameOf = (action: string) => term('referralAction', `${action}-${state}`, term('referralAction', action));
   const start = (action: string) => (action === 'seen' ? seen.mutate({ action, known: of.known }) : setChosen({ action, known: of.known }));
   return (
