@@ -11,6 +11,7 @@ import {
 } from './console_driver.mjs';
 import { pickByEverydayName, seenOnEveryScreen } from './critical_screens.mjs';
 import { inFirstScreen } from './first_screen.mjs';
+import { seesCriticalReportFirst } from './home_rows.mjs';
 import { nextImage, viewed } from './reading_driver.mjs';
 import { fitsScreens, measure, readsOnPhone, secondScreen } from './reading_viewer.mjs';
 
@@ -342,19 +343,22 @@ async function correction(senior, doctor) {
 
 async function audit() {
   const [senior, doctor] = [await signIn('senior', ZH), await signIn('doctor', ZH)];
-  await go(doctor, '会诊申请');
   await go(senior, '阅片任务');
   await openCase(senior, '审核报告');
   await awaitImage(senior, 1);
   await eventually(async () => assert.equal(await field(senior, '诊断意见').inputValue(), IMPRESSION));
   await button(region(senior, '测量与关键图像'), /^关键图像 1/).waitFor();
   await field(senior, '建议').fill(ADVICE);
-  await button(senior, '签发报告').click();
+  const sign = () => button(senior, '签发报告').click();
+  await seesCriticalReportFirst(doctor, { sign, impression: IMPRESSION, capture: name => screenshot(doctor, shots, name) });
   await see(region(senior, '会诊报告'), '签发时显示器无有效检测');
   await see(region(senior, '会诊报告'), '正式报告');
   await see(region(senior, '修改痕迹').locator('ins'), '胸腔闭式引流');
   await region(senior, '阅片器').waitFor({ state: 'hidden' });
 
+  await go(doctor, '会诊申请');
+  await inFirstScreen(row(doctor, '新报告').getByText(IMPRESSION), row(doctor, '新报告').getByText(/^危急值：/));
+  await screenshot(doctor, shots, 'requests-new');
   await openCase(doctor, '新报告');
   await inFirstScreen(...[IMPRESSION, ADVICE].map(text => region(doctor, '会诊报告').getByText(text).filter({ visible: true })));
   await see(region(doctor, '会诊过程记录'), '报告已查收');

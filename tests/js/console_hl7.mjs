@@ -3,6 +3,7 @@
 // tests/tests/system/browser/hl7.rs sends the messages. The last two arguments are the passwords of `li` and `root`.
 
 import { button, closeDialog, confirmed, dialog, field, go, menuCount, row, see, startDriver, tab, task } from './console_driver.mjs';
+import { inFirstScreen } from './first_screen.mjs';
 
 const [url, shots, doctor, administrator] = process.argv.slice(2);
 const driver = await startDriver(shots, ['000000198001010021']);
@@ -11,6 +12,10 @@ async function prompt() {
   const page = await driver.signIn({ url, name: 'li', password: doctor }, 'zh-CN');
   await menuCount(page, 'alerts', 1);
   await see(task(page, '决定互认或重新检查'), '胸部CT平扫');
+  await page.route('**/meaning', route => route.fulfill({ json: { assumed_from: '胸部CT', alternatives: [] } }));
+  await page.reload();
+  await inFirstScreen(task(page, '决定互认或重新检查').getByText('医嘱“胸部CT”暂按胸部CT平扫查询'));
+  await page.unroute('**/meaning');
   await go(page, '互认提醒');
   await see(page, '您开立的申请有可互认的检查');
   await driver.captureBoth(page, 'hl7-pending');

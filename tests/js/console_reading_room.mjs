@@ -8,6 +8,7 @@ import { eventually, screenshot } from './chromium.mjs';
 import { button, choose, enterCredentials, field, go, handle, row, see, startDriver, submit, task } from './console_driver.mjs';
 import { checkDisplay, listsDisplay } from './display_check.mjs';
 import { inFirstScreen } from './first_screen.mjs';
+import { amongNewReports } from './home_rows.mjs';
 import { nextImage, startReading, viewed, writeNormal } from './reading_driver.mjs';
 import { fitsScreen, keepsHalf, LAPTOP, shortcuts } from './reading_viewer.mjs';
 import { fillAuditQueue, reviewBox, signAuditQueue } from './signing.mjs';
@@ -99,12 +100,17 @@ async function criticalFinding(resident, patient) {
 
 /** A second finding is told to a nurse, and waits for the doctor who ordered the examination. */
 async function answeredByColleague(resident, doctor, patient) {
-  await go(doctor, '我的待办');
   await button(resident, '报告危急值').click();
   await choose(resident, '危急值', '大量胸腔积液');
   await field(resident, '危急值描述').fill('纵隔明显左移。');
-  await submit(resident, '立即通知申请医院');
-  await banner(doctor).waitFor();
+  await amongNewReports(doctor, async hasStayed => {
+    await submit(resident, '立即通知申请医院');
+    await inFirstScreen(banner(doctor).getByText(patient));
+    await task(doctor, patient).waitFor();
+    await hasStayed();
+    await screenshot(doctor, shots, 'room-steady');
+    await doctor.mouse.move(0, 0);
+  });
   const second = resident.locator('.ant-alert').filter({ hasText: '纵隔明显左移' });
   await button(second, '补录电话通知').click();
   await field(resident, '接听人').fill('值班护士');

@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { button, dialog, field, fieldError, go, row, see, startDriver, submit, tab } from './console_driver.mjs';
+import { button, dialog, field, fieldError, go, handle, menuCount, row, see, startDriver, submit, tab, task } from './console_driver.mjs';
+import { inFirstScreen } from './first_screen.mjs';
 
 const [setupFile, shots] = process.argv.slice(2);
 const { accounts, patient } = JSON.parse(readFileSync(setupFile, 'utf8'));
@@ -99,6 +100,18 @@ async function returnToLongList(page) {
   await link.waitFor();
 }
 
+/** The result came while the page was open, so it is still new. Opening the referral ends that on every page. */
+async function readResult(page) {
+  await go(page, '我的待办');
+  await inFirstScreen(task(page, '转诊有新进展').getByText('陈旧性结节。'));
+  await menuCount(page, 'referrals', 1);
+  await handle(page, '转诊有新进展');
+  await menuCount(page, 'referrals', 0);
+  await go(page, '双向转诊');
+  await inFirstScreen(row(page, '陈旧性结节。'));
+  assert.doesNotMatch(await row(page, '陈旧性结节。').innerText(), /待处理/);
+}
+
 async function referral() {
   const township = await signIn('doctor', 'zh-CN');
   await refer(township);
@@ -110,6 +123,7 @@ async function referral() {
   await see(township, ADVICE);
   await see(township, `${NEXT_WEEK} 09:30`);
   await driver.captureBoth(township, 'referral');
+  await readResult(township);
   const regulator = await signIn('regulator', 'en-GB');
   await go(regulator, 'Indicators');
   await tab(regulator, 'Referrals');
