@@ -29,7 +29,7 @@ async function addReports(route) {
   for (const [number, [name, findings]] of REPORTS.entries()) {
     const summary = summaryOf(name, number);
     json.own.push(summary);
-    if (findings) json.findings[summary.id] = { ...findings, critical: [] };
+    if (findings) json.findings = { ...json.findings, [summary.id]: { ...findings, critical: [] } };
   }
   await route.fulfill({ json });
 }

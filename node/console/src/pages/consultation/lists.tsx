@@ -30,7 +30,7 @@ function useCases(list: List, all: boolean, filter: Filter) {
   const [unsent, setUnsent] = useState<Schema['HeldReading'][]>([]);
   const pages = usePages([CASES, list, all, filter], async ({ query: { cursor } }) => {
     const body = { list, all, filter, cursor: cursor ? Number(cursor) : undefined };
-    const { items, next, findings, held = [], unsent = [] } = await call(api.POST('/consultations/search', { body, ...BACKGROUND }));
+    const { items, next, findings = {}, held = [], unsent = [] } = await call(api.POST('/consultations/search', { body, ...BACKGROUND }));
     if (!cursor) setHeld(held);
     if (!cursor) setUnsent(unsent);
     return { items: items.map((summary): Row => ({ ...summary, findings: findings[summary.id] })), next: next?.toString(), truncated: false };

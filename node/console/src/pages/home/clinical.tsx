@@ -74,7 +74,7 @@ function useCases(): Work {
     enabled: isVisible && !isLocked,
   });
   if (!query.data) return { query };
-  const { own, pooled, held, findings, more_to_read: toRead, more_requested: requested } = query.data;
+  const { own, pooled, held, findings = {}, more_to_read: toRead, more_requested: requested } = query.data;
   const confirmations = held.filter(() => may('readings')).map((it): Task => ({
     id: it.study_uid, rank: 'urgent', title: t('taskHeld'), subject: patientIn(it), detail: studyOf(it), since: it.received,
     open: { dialog: close => <HeldDialog study={it} onClose={close} /> },

@@ -36,7 +36,7 @@ export function TodaysPatients({ onPick }: Props) {
 }
 
 /** Patients whose reports have findings come first, and the others keep their order. */
-function ranked({ patients, results }: Schema['TodaysPatientsView']): Row[] {
+function ranked({ patients, results = {} }: Schema['TodaysPatientsView']): Row[] {
   const rows = patients.map((listed): Row => ({ ...listed, result: results[listed.patient] }));
   const findingsOf = ({ result }: Row) => (result && (result.findings.risk !== 'unmarked' || hadCritical(result.findings)) ? result.findings : undefined);
   return rows.sort((one, other) => byGravity(findingsOf(one), findingsOf(other)));
