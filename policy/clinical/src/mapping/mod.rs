@@ -22,7 +22,7 @@ mod pinyin;
 mod second_scans;
 mod selection;
 mod series;
-mod study;
+pub(crate) mod study;
 #[cfg(test)]
 mod tests;
 pub(crate) mod usual;

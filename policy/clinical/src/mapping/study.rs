@@ -26,6 +26,12 @@ pub fn map_study(catalogue: &Catalogue, study: &Examination, local: Option<&[Str
     }
 }
 
+/// Whether a study may show an item's body region. `texts` are its descriptions and body parts, which may state none.
+pub fn may_be_scan_of<'a>(item: &Item, texts: impl Iterator<Item = &'a str>) -> bool {
+    let regions = texts.fold(0, |regions, text| regions | Phrase::parse_scanner(text).regions());
+    item.anatomy.may_overlap(regions)
+}
+
 /// One of a study's descriptions, and what it maps to alone.
 struct Reading<'a> {
     phrase: Phrase,

@@ -157,15 +157,39 @@ fn a_patients_telephone_number_follows_its_order() {
     check(&world, own, "a restore");
 }
 
+fn as_head(image: &mut Description) {
+    image.study_description = "头颅CT平扫".into();
+    image.body_part = "HEAD".into();
+}
+
+#[test]
+fn an_earlier_study_flags_only_a_registration_that_may_be_of_its_region() {
+    for (item, is_flagged) in [("CT-HEAD", true), ("CT-CHEST", false)] {
+        let world = World::new();
+        let node = &world[A];
+        add_doctor(node);
+        let first = book(node, None, |booking| booking.item = "MR-KNEE-L".into()).unwrap();
+        let mut image = Description { study: "1.2.77".into(), ..image_for(&first) };
+        as_head(&mut image);
+        image.study_date = node.quality.standards.today().unwrap().compact();
+        node.store_at(node.site_id().as_str(), image, world.now().0);
+        world.executor.advance(60_000);
+        book(node, None, |booking| booking.item = item.into()).unwrap();
+        let listed = ok(node.feeds.reception.list(&node.physician())).0;
+        assert_eq!(listed.iter().any(|booking| booking.has_unmatched_study), is_flagged, "{item}");
+    }
+}
+
 #[test]
 fn a_study_with_only_the_patient_id_keeps_its_urgency_and_takes_only_a_certain_history() {
     type Typed = fn(&mut Description);
     const NOTE: &str = "【未能对应检查登记】";
     // A second, routine registration; the image; and the urgency, history, open and flagged registrations.
-    let table: [(&str, Typed, Urgency, &str, [usize; 2]); 5] = [
+    let table: [(&str, Typed, Urgency, &str, [usize; 2]); 6] = [
         ("MR-KNEE-L", |_| {}, Urgency::Emergency, "咳嗽 两周", [1, 0]),
         ("CT-HEAD", |_| {}, Urgency::Emergency, NOTE, [2, 2]),
         ("MR-KNEE-L", |it| it.accession = "7".into(), Urgency::Emergency, NOTE, [2, 1]),
+        ("MR-KNEE-L", as_head, Urgency::Emergency, NOTE, [2, 1]),
         ("MR-KNEE-L", |it| it.study_date = "20260526".into(), Urgency::Routine, "", [2, 0]),
         ("MR-KNEE-L", |it| it.patient_id = "P41".into(), Urgency::Routine, "", [2, 0]),
     ];

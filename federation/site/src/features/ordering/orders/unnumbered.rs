@@ -5,6 +5,8 @@
 use std::sync::Arc;
 
 use tessera_clinical::Day;
+use tessera_clinical::catalogue::Catalogue;
+use tessera_clinical::internal::may_be_scan_of;
 
 use super::reception::CODING_SCHEME;
 use super::service::is_open;
@@ -12,6 +14,7 @@ use super::studies::{day_of, fulfils, has_modality, narrow};
 use super::{Order, OrderState, Orders};
 use crate::Result;
 use crate::catalogue::{StudyRecord, summary};
+use crate::features::assessment::Versioned;
 
 /// Stands for the history of a study whose registration is uncertain.
 pub(super) const UNMATCHED: &str =
@@ -23,6 +26,7 @@ const REGISTERED_LATER_MS_MAX: u64 = 3_600_000;
 struct Visit {
     orders: Vec<Arc<Order>>,
     studies: Vec<StudyRecord>,
+    items: Arc<Versioned<Catalogue>>,
     utc_offset_hours: i8,
 }
 
@@ -31,7 +35,15 @@ impl Visit {
         is_open(order) && !self.studies.iter().any(|it| fulfils(it, order, &self.orders))
     }
 
+    /// False only if both state a region, and the regions differ.
+    fn may_have_region(&self, study: &StudyRecord, order: &Order) -> bool {
+        let texts = study.body_parts.iter().chain([&study.description.study_description]);
+        let item = self.items.value.item(&order.details.procedure_code);
+        item.is_none_or(|item| may_be_scan_of(item, texts.map(String::as_str)))
+    }
+
     /// Whether a study without an order has a registration's modality, and arrived on its day or the next.
+    /// A scanner's protocol can name the wrong region, so that rules out only a study that preceded the registration.
     fn may_be_for(&self, study: &StudyRecord, order: &Order) -> bool {
         let arrived = Day::at(study.first_received_ms, self.utc_offset_hours);
         order.details.procedure_scheme == CODING_SCHEME
@@ -39,6 +51,7 @@ impl Visit {
             && Day::parse(&order.details.scheduled_date).is_some_and(|day| (0..=1).contains(&arrived.since(day)))
             && day_of(study).is_none_or(|day| day >= order.first_day)
             && order.placed.0.saturating_sub(study.first_received_ms) <= REGISTERED_LATER_MS_MAX
+            && (study.first_received_ms >= order.placed.0 || self.may_have_region(study, order))
             && !self.orders.iter().any(|it| fulfils(study, it, &self.orders))
     }
 
@@ -62,6 +75,7 @@ impl Visit {
             && !self.orders.iter().any(is_rival)
             && study.description.accession.is_empty()
             && study.first_received_ms >= order.placed.0
+            && self.may_have_region(study, order)
             && summary::demographics(&study.description).conflicts(&order.details.patient.demographics()).is_empty();
         is_certain.then_some(study)
     }
@@ -73,7 +87,7 @@ impl Orders {
         let mut orders = self.book.of_patient(&aliases);
         orders.retain(|it| it.site == order.site && it.state != OrderState::Cancelled);
         let studies = self.studies_of(&order.site, &aliases)?;
-        Ok(Visit { orders, studies, utc_offset_hours: self.utc_offset_hours()? })
+        Ok(Visit { orders, studies, items: self.standards.catalogue()?, utc_offset_hours: self.utc_offset_hours()? })
     }
 
     /// The UIDs of the studies that fulfil an order.
