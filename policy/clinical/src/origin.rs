@@ -1,7 +1,8 @@
 //! Decides whether a study's images were made at another institution, and how a holder publishes that.
 //!
 //! Institution Name alone proves nothing: devices keep a former name, a donor's name or an English one. So a name counts
-//! against a study only if the hospital's other studies show that it is no name of its own devices.
+//! against a study only if the hospital's other studies show that it is no name of its own devices. Images that name no
+//! institution are judged in the same way by their device.
 
 use crate::Day;
 use crate::mapping::normalise;
@@ -15,8 +16,10 @@ const INSTITUTION_CODE: &str = "来源：";
 /// The ledger's limit for an item code.
 const CODE_BYTES_MAX: usize = 64;
 
-/// No disc reaches another hospital's archive this soon after the scan.
+/// A device of the hospital sends a study this soon after the scan.
 const LIVE_MINUTES_MAX: i64 = 60;
+/// One patient who is transferred in an emergency can bring a disc just as soon.
+const LIVE_PATIENTS_MIN: usize = 2;
 /// A device that has examined this many patients around a study's date is in regular use.
 const REGULAR_PATIENTS_MIN: usize = 10;
 /// Fewer patients than this do not show that a second name is the hospital's.
@@ -61,6 +64,12 @@ impl InstitutionName {
         Self(name)
     }
 
+    /// What tells the origin of images: the institution that they state or, if that is no particular one, their device.
+    pub fn of_images(stated: &str, device_model: &str) -> Self {
+        let name = Self::of(stated);
+        if name.is_particular() { name } else { Self::of(&format!("{}{device_model}", name.0)) }
+    }
+
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -95,11 +104,11 @@ pub fn arrived_live(day: Day, time: &str, arrived_ms: u64, offset_hours: i8) -> 
 pub struct NameUsage {
     /// The name is another member's, or that of a study which is known to be from outside.
     pub is_known_elsewhere: bool,
-    /// A study with the name arrived as it was made.
-    pub has_live_study: bool,
     /// Another study states the hospital's own name.
     pub has_own_name: bool,
     pub patients: usize,
+    /// Those of them whose study arrived as it was made.
+    pub live_patients: usize,
     /// Those of them who were examined on this study's device model.
     pub patients_of_device: usize,
     /// The studies of this study's modality that have the name, and those that have any.
@@ -114,8 +123,8 @@ impl NameUsage {
 
     /// Whether the name is that of one of the hospital's devices, so that no further study needs to be read.
     pub fn is_own_device(&self) -> bool {
-        let is_regular = self.patients_of_device >= REGULAR_PATIENTS_MIN;
-        self.has_live_study || (is_regular && !(self.is_known_elsewhere && self.is_rare()))
+        let is_regular = self.live_patients >= LIVE_PATIENTS_MIN || self.patients_of_device >= REGULAR_PATIENTS_MIN;
+        is_regular && !(self.is_known_elsewhere && self.is_rare())
     }
 
     pub fn is_outside(&self) -> bool {
@@ -212,7 +221,9 @@ mod tests {
             ("the first study of a new archive", among(1, 1), false),
             ("a small hospital's only device", among(4, 4), false),
             ("a disc among the hospital's studies", among(1, 40), true),
-            ("a new device", NameUsage { has_live_study: true, ..among(1, 40) }, false),
+            ("a disc that comes at once", NameUsage { live_patients: 1, ..among(1, 40) }, true),
+            ("a new device", NameUsage { live_patients: 2, ..among(2, 40) }, false),
+            ("a member's transfers", NameUsage { is_known_elsewhere: true, live_patients: 2, ..among(2, 40) }, true),
             ("a bedside device", among(10, 400), false),
             ("a modality that the hospital lacks", NameUsage { has_own_name: true, ..among(1, 1) }, true),
             ("a second device", NameUsage { has_own_name: true, ..among(3, 6) }, false),

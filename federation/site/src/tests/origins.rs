@@ -38,6 +38,19 @@ fn store_archive(world: &World, root: &str, institution: &str, patients: usize) 
     world.publish(A);
 }
 
+/// Stores a study of a patient of its own as it is made, on the day of the archive's studies or soon after.
+fn store_live(world: &World, study: &str, institution: &str) {
+    let image = Description {
+        patient_id: format!("P{study}"),
+        study_date: world[A].quality.standards.today().unwrap().compact(),
+        study_time: "195500".into(),
+        ..stating(study, institution)
+    };
+    world[A].store_at(world[A].site_id().as_str(), image, world.now().0);
+    world.executor.advance(600_000);
+    world.publish(A);
+}
+
 fn upload_and_move(world: &World) {
     upload_and_move_to(world, Some(examined(EXAMINED, 1, "").issuer));
 }
@@ -154,33 +167,51 @@ fn a_stored_study_gets_its_origin_from_the_scan_after_an_upgrade() {
 fn a_disc_that_came_through_the_pacs_is_told_from_the_hospitals_archive() {
     let world = World::with_study();
     store_archive(&world, "1.5", DEVICE_NAME, 12);
-    for (uid, institution) in [(EXAMINED, CLINIC_NAME), ("1.6.1", "GE MEDICAL SYSTEMS"), ("1.6.2", "")] {
-        world[A].store_quiet(stating(uid, institution));
-    }
-    world.publish(A);
-    let outside = [EXAMINED, "1.5.1", "1.6.1", "1.6.2"].map(|uid| counts_as_outside(&world, uid));
-    assert_eq!(outside, [true, false, false, false]);
+    world[A].store_quiet(stating(EXAMINED, CLINIC_NAME));
+    store_live(&world, "1.6.1", "安和医院");
+    let outside = [EXAMINED, "1.5.1", "1.6.1"].map(|uid| counts_as_outside(&world, uid));
+    assert_eq!(outside, [true, false, true]);
     assert_eq!(outside_institution(&published(&world)), Some(CLINIC_NAME));
+}
+
+#[test]
+fn images_that_name_no_institution_are_of_unknown_origin_unless_their_device_is_in_use() {
+    // The archive's name; the study's name and whether it has the archive's device; and its published origin.
+    let table = [
+        (DEVICE_NAME, "", true, Some("")),
+        (DEVICE_NAME, "GE MEDICAL SYSTEMS", false, Some("")),
+        ("", "", false, Some("")),
+        ("", CLINIC_NAME, true, Some(CLINIC_NAME)),
+        ("", "", true, None),
+    ];
+    for (row, (archive_name, stated, has_same_device, origin)) in table.into_iter().enumerate() {
+        let world = World::with_study();
+        store_archive(&world, "1.5", archive_name, 12);
+        let mut image = stating(EXAMINED, stated);
+        if !has_same_device {
+            image.device_model = "Other 16".into();
+        }
+        world[A].store_quiet(image);
+        world.publish(A);
+        assert_eq!(outside_institution(&published(&world)), origin, "row {row}");
+        assert_eq!(is_offered(&world), origin.is_none(), "row {row}");
+    }
 }
 
 #[test]
 fn a_second_name_becomes_the_hospitals_by_its_use_or_by_one_decision() {
     type Proof = fn(&World);
     let proofs: [(&str, Proof); 3] = [
-        ("more of the archive arrives", |world| store_archive(world, "1.7", "青山镇卫生院", 3)),
+        ("more of the archive arrives", |world| store_archive(world, "1.7", "青山镇卫生院", 4)),
         ("a reviewer decides on another study", |world| decide(world, A, "1.6.1", false)),
-        ("the device sends a study as it is made", |world| {
-            let study_date = world[A].quality.standards.today().unwrap().compact();
-            let image =
-                Description { study_date, study_time: "195500".into(), ..stating("1.7.1", "青山镇卫生院") };
-            world[A].store_at(world[A].site_id().as_str(), image, world.now().0);
-            world.executor.advance(600_000);
-            world.publish(A);
+        ("the device sends two studies as they are made", |world| {
+            store_live(world, "1.7.1", "青山镇卫生院");
+            store_live(world, "1.7.2", "青山镇卫生院");
         }),
     ];
     for (proof, happen) in proofs {
         let world = World::with_study();
-        store_archive(&world, "1.5", DEVICE_NAME, 20);
+        store_archive(&world, "1.5", DEVICE_NAME, 40);
         world[A].store_quiet(stating(EXAMINED, "青山镇卫生院"));
         store_archive(&world, "1.6", "青山镇卫生院", 1);
         assert!(!is_offered(&world), "{proof}");

@@ -54,7 +54,7 @@ export const QUALITY_TEXT = {
   originInstitution: ['Institution', '检查机构'],
   originInstitutionHelp: ['Leave it empty for the name in the images.', '不填则使用影像中的机构名称。'],
   keptAt: ['Kept at {site}', '存于{site}'],
-  outsideNotRecognised: ['Another institution made these images, so they are not recognisable.', '该影像由其他机构检查后导入，不在互认范围内。'],
+  outsideNotRecognised: ['These images are from another institution or an unknown one, so they are not recognisable.', '该影像来自其他机构或来源不明，不在互认范围内。'],
   giveGrade: ['Give a grade', '评级'],
   gradeHelp: ['A is best. C is still diagnostic, and D is not.', '甲级最优；丙级仍可用于诊断，丁级不能用于诊断。'],
   gradeNoteHelp: [

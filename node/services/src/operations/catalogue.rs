@@ -60,7 +60,7 @@ impl ItemNames {
 /// What an outside study shows in place of its items.
 pub(super) fn outside_item(institution: &str) -> ItemName {
     if institution.is_empty() {
-        return item_name(OUTSIDE_ITEM, "外院影像", "Outside study");
+        return item_name(OUTSIDE_ITEM, "来源不明的影像", "Study of unknown origin");
     }
     item_name(OUTSIDE_ITEM, &format!("外院影像（{institution}）"), &format!("Outside study ({institution})"))
 }

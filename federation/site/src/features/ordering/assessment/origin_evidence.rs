@@ -1,24 +1,27 @@
 //! Finds the evidence that a study was made at another institution. Everything here may block.
 //!
 //! An upload declares it. A disc that came through `tessera import`, a workstation or the PACS shows it only by the
-//! institution in its images, which is compared with the site's other studies of that time.
+//! institution or the device in its images, which is compared with the site's other studies of that time.
 
 use std::collections::BTreeSet;
 
 use tessera_clinical::Day;
+use tessera_clinical::capture;
 use tessera_clinical::internal::{InstitutionName, NameUsage, arrived_live};
 use tessera_consensus::SiteId;
 
 use super::Assessor;
-use super::origins::{self, Basis, ORIGIN_DECISIONS, Origin};
+use super::origins::{self, Basis, ORIGIN_DECISIONS, Origin, source_of};
 use crate::Result;
 use crate::catalogue::{self, StudyRecord, annotations, corrections};
 
 /// How far from a study's date the site's other studies are read.
 pub(super) const NEARBY_DAYS: i32 = 30;
+/// Most studies are from a device that the nearest few show to be in use.
+const NEAREST_STUDIES: usize = 50;
 const NEARBY_STUDIES_MAX: usize = 5_000;
 
-/// A study whose images state a name that is not its site's.
+/// A study whose images do not state its site's name.
 struct Stranger<'a> {
     study: &'a StudyRecord,
     day: Day,
@@ -35,6 +38,12 @@ fn is_live(study: &StudyRecord, offset_hours: i8) -> bool {
         .is_some_and(|day| arrived_live(day, &described.study_time, study.first_received_ms, offset_hours))
 }
 
+/// A file that staff have captured names no device, and a PACS's list names neither device nor institution.
+fn can_show_origin(study: &StudyRecord) -> bool {
+    let is_only_listed = study.objects == 0 && source_of(study).as_str().is_empty();
+    !is_only_listed && study.description.device_model != capture::MODEL
+}
+
 impl Assessor {
     /// `None` if nothing shows that the study is from outside, or if a person has decided on it.
     pub(super) fn evident_origin(&self, study: &StudyRecord) -> Result<Option<Origin>> {
@@ -44,7 +53,7 @@ impl Assessor {
         if self.was_uploaded(study)? {
             return Origin::of(study, Basis::Uploaded).map(Some);
         }
-        if self.names_other_institution(study)? {
+        if can_show_origin(study) && self.has_foreign_source(study)? {
             return Origin::of(study, Basis::Inferred).map(Some);
         }
         Ok(None)
@@ -67,35 +76,40 @@ impl Assessor {
         Ok(false)
     }
 
-    fn names_other_institution(&self, study: &StudyRecord) -> Result<bool> {
-        let name = InstitutionName::of(&study.description.institution);
+    fn has_foreign_source(&self, study: &StudyRecord) -> Result<bool> {
+        let stated = InstitutionName::of(&study.description.institution);
+        let name = source_of(study);
         let offset_hours = self.standards.settings()?.value.utc_offset_hours;
-        let Some(day) = Day::parse(&study.description.study_date) else { return Ok(false) };
-        if !name.is_particular() || is_live(study, offset_hours) {
-            return Ok(false);
-        }
+        let arrived = Day::at(study.first_received_ms, offset_hours);
+        let day = Day::parse(&study.description.study_date).unwrap_or(arrived);
         let site: SiteId = study.site.parse()?;
         let declared = self.mappings.config.site_or_default(&study.site).legal_name.clone();
         let own_names = [declared, self.ledger.site_name(&site)].map(|own| InstitutionName::of(&own)).to_vec();
         let has_origin = |basis: Basis| -> Result<bool> {
             Ok(self.origins_named(&site, &name, basis)?.next().transpose()?.is_some())
         };
-        if own_names.contains(&name) || has_origin(Basis::DecidedOwn)? {
+        if (!stated.as_str().is_empty() && own_names.contains(&stated)) || has_origin(Basis::DecidedOwn)? {
             return Ok(false);
         }
         // A branch that is a member of its own has its parent's name within its own.
-        let is_members = self.is_other_members_name(&site, &name)?;
-        if !is_members && own_names.iter().any(|own| own.resembles(&name)) {
+        let is_members = self.is_other_members_name(&site, &stated)?;
+        if !is_members && own_names.iter().any(|own| own.resembles(&stated)) {
             return Ok(false);
         }
+        // Another hospital may have the same device model, so only a name carries over from one disc to the next.
         let is_known_elsewhere = annotations::came_from_member(self.catalogue.view(), study)?
-            || has_origin(Basis::Uploaded)?
-            || has_origin(Basis::DecidedOutside)?;
+            || (stated.is_particular() && (has_origin(Basis::Uploaded)? || has_origin(Basis::DecidedOutside)?));
         let stranger = Stranger { study, day, name: name.clone(), is_members, own_names, offset_hours };
-        Ok(self.usage_of(&stranger, is_known_elsewhere)?.is_outside())
+        if self.usage_of(&stranger, is_known_elsewhere, NEAREST_STUDIES)?.is_own_device() {
+            return Ok(false);
+        }
+        Ok(self.usage_of(&stranger, is_known_elsewhere, NEARBY_STUDIES_MAX)?.is_outside())
     }
 
     fn is_other_members_name(&self, site: &SiteId, name: &InstitutionName) -> Result<bool> {
+        if name.as_str().is_empty() {
+            return Ok(false);
+        }
         let members = self.ledger.members()?;
         let directory = self.ledger.directory()?;
         let listed = directory.sites().map(|(id, entry)| (id, &entry.name));
@@ -104,11 +118,11 @@ impl Assessor {
     }
 
     /// Reads the site's studies day by day, the nearest first, until the name proves to be a device's.
-    fn usage_of(&self, stranger: &Stranger<'_>, is_known_elsewhere: bool) -> Result<NameUsage> {
+    fn usage_of(&self, stranger: &Stranger<'_>, is_known_elsewhere: bool, limit: usize) -> Result<NameUsage> {
         let view = self.catalogue.view();
         let mut tally = Tally::new(stranger, is_known_elsewhere);
         tally.add_namesake(stranger.study);
-        let mut unread = NEARBY_STUDIES_MAX;
+        let mut unread = limit;
         let offsets = (1..=NEARBY_DAYS).flat_map(|days| [-days, days]);
         for offset in std::iter::once(0).chain(offsets) {
             let date = stranger.day.plus(offset).compact();
@@ -128,13 +142,12 @@ impl Assessor {
     fn count(&self, tally: &mut Tally<'_>, other: &StudyRecord) -> Result<()> {
         let study = tally.stranger.study;
         let uid = &other.description.study;
-        let name = InstitutionName::of(&other.description.institution);
-        let is_comparable = other.site == study.site && other.fetched_from.is_none() && !name.as_str().is_empty();
+        let is_comparable = other.site == study.site && other.fetched_from.is_none() && can_show_origin(other);
         if !is_comparable || *uid == study.description.study || catalogue::is_uploaded(other) {
             return Ok(());
         }
-        if name != tally.stranger.name {
-            tally.add_other(other, &name);
+        if source_of(other) != tally.stranger.name {
+            tally.add_other(other);
         } else if origins::stored(&self.store, uid)?.is_none_or(|origin| origin.basis == Basis::Inferred) {
             tally.add_namesake(other);
         }
@@ -147,28 +160,38 @@ struct Tally<'a> {
     stranger: &'a Stranger<'a>,
     usage: NameUsage,
     patients: BTreeSet<catalogue::LocalPatient>,
+    live_patients: BTreeSet<catalogue::LocalPatient>,
     patients_of_device: BTreeSet<catalogue::LocalPatient>,
 }
 
 impl<'a> Tally<'a> {
     fn new(stranger: &'a Stranger<'a>, is_known_elsewhere: bool) -> Self {
         let usage = NameUsage { is_known_elsewhere, ..NameUsage::default() };
-        Self { stranger, usage, patients: BTreeSet::new(), patients_of_device: BTreeSet::new() }
+        Self {
+            stranger,
+            usage,
+            patients: BTreeSet::new(),
+            live_patients: BTreeSet::new(),
+            patients_of_device: BTreeSet::new(),
+        }
     }
 
     fn has_modality(&self, other: &StudyRecord) -> bool {
         other.description.modality == self.stranger.study.description.modality
     }
 
-    fn add_other(&mut self, other: &StudyRecord, name: &InstitutionName) {
+    fn add_other(&mut self, other: &StudyRecord) {
+        let name = InstitutionName::of(&other.description.institution);
         // A township's only scanner may carry the name of the county that gave it.
-        self.usage.is_known_elsewhere |= self.stranger.is_members;
-        self.usage.has_own_name |= self.stranger.own_names.iter().any(|own| own.resembles(name));
+        self.usage.is_known_elsewhere |= self.stranger.is_members && !name.as_str().is_empty();
+        self.usage.has_own_name |= self.stranger.own_names.iter().any(|own| own.resembles(&name));
         self.usage.studies_of_modality += usize::from(self.has_modality(other));
     }
 
     fn add_namesake(&mut self, other: &StudyRecord) {
-        self.usage.has_live_study |= is_live(other, self.stranger.offset_hours);
+        if is_live(other, self.stranger.offset_hours) {
+            self.live_patients.insert(other.patient.clone());
+        }
         self.patients.insert(other.patient.clone());
         if self.has_modality(other) {
             self.usage.studies += 1;
@@ -178,6 +201,7 @@ impl<'a> Tally<'a> {
             }
         }
         self.usage.patients = self.patients.len();
+        self.usage.live_patients = self.live_patients.len();
         self.usage.patients_of_device = self.patients_of_device.len();
     }
 }

@@ -23,7 +23,7 @@ const REVISITED_MAX: usize = 1_000;
 pub(super) enum Basis {
     /// It was uploaded as outside images.
     Uploaded,
-    /// Its images name another institution.
+    /// Its images name another institution, or name none and are from no device that the site is known to use.
     Inferred,
     DecidedOutside,
     DecidedOwn,
@@ -35,9 +35,9 @@ pub(super) struct Origin {
     pub study: String,
     pub site: SiteId,
     pub day: Option<Day>,
-    /// As the images state it.
-    pub stated: String,
-    /// The same, unless a person has named another.
+    /// The study's [`source_of`].
+    pub source: String,
+    /// As the images state it, unless a person has named another. Empty if it is unknown.
     pub institution: String,
     pub basis: Basis,
 }
@@ -52,13 +52,14 @@ pub(super) struct OriginDecision {
 
 impl Origin {
     pub fn of(study: &StudyRecord, basis: Basis) -> Result<Self> {
-        let stated = study.description.institution.trim().to_owned();
+        let stated = study.description.institution.trim();
+        let is_unknown = basis == Basis::Inferred && !InstitutionName::of(stated).is_particular();
         Ok(Self {
             study: study.description.study.clone(),
             site: study.site.parse()?,
             day: Day::parse(&study.description.study_date),
-            institution: stated.clone(),
-            stated,
+            source: source_of(study).as_str().to_owned(),
+            institution: if is_unknown { String::new() } else { stated.to_owned() },
             basis,
         })
     }
@@ -68,8 +69,13 @@ impl Origin {
     }
 
     fn terms(&self) -> Vec<Vec<u8>> {
-        vec![term(&self.site, &InstitutionName::of(&self.stated), self.basis)]
+        vec![term(&self.site, &InstitutionName::of(&self.source), self.basis)]
     }
+}
+
+/// Studies with one source share their origin, unless they were uploaded or a person has decided otherwise.
+pub(super) fn source_of(study: &StudyRecord) -> InstitutionName {
+    InstitutionName::of_images(&study.description.institution, &study.description.device_model)
 }
 
 fn term(site: &SiteId, name: &InstitutionName, basis: Basis) -> Vec<u8> {
@@ -127,7 +133,7 @@ pub(crate) fn is_origin_decision(store: &Store, key: &[u8]) -> bool {
 }
 
 impl Assessor {
-    /// The site's studies that state this name, and whose origin has this basis.
+    /// The site's studies that have this source, and whose origin has this basis.
     pub(super) fn origins_named(
         &self,
         site: &SiteId,
@@ -142,9 +148,9 @@ impl Assessor {
         STUDY_ORIGINS.set(&self.store, batch, uid, origin);
     }
 
-    /// Queues the studies that were taken for outside ones by the name which this own study states too.
+    /// Queues the studies that were taken for outside ones by the source which this own study has too.
     pub(super) fn revisit_namesakes(&self, batch: &mut Batch, own: &StudyRecord, is_decided: bool) -> Result<()> {
-        let name = InstitutionName::of(&own.description.institution);
+        let name = source_of(own);
         let day = Day::parse(&own.description.study_date);
         for namesake in self.origins_named(&own.site.parse()?, &name, Basis::Inferred)?.take(REVISITED_MAX) {
             let namesake = namesake?;
