@@ -178,6 +178,9 @@ function News({ of }: { of: Case }) {
   const [wasShown, setShown] = useState(false);
   const [isVisible, { isLocked }] = [useIsVisible(), useSession()];
   const hasNews = of.actions.includes('seen');
+  // The report has its own warning about a changed study.
+  const isToldByReport = of.reports.some(report => report.study_changed && !report.superseded);
+  const news = NEWS.filter(kind => (atOpening.includes(kind) || of.summary.alerts.includes(kind)) && !(kind === 'study-changed' && isToldByReport));
   useEffect(() => {
     if (wasShown || !isVisible || isLocked) return;
     setShown(true);
@@ -185,7 +188,7 @@ function News({ of }: { of: Case }) {
   }, [isVisible, isLocked]);
   return (
     <>
-      {NEWS.filter(it => atOpening.includes(it) || of.summary.alerts.includes(it)).map(it => <Notice key={it} type="warning" title={term('caseNews', it)} />)}
+      {news.map(kind => <Notice key={kind} type="warning" title={term('caseNews', kind)} />)}
       {hasNews && wasShown && !isPending && (
         <Alert type="info" showIcon title={t('caseHasNews')} action={<Button size="small" onClick={() => mutate()}>{t('markSeen')}</Button>} />
       )}
