@@ -133,6 +133,7 @@ export const CONSULTATION_TEXT = {
   markSeen: ['Mark as read', '标记已读'],
   acceptCase: ['Accept', '接诊'],
   resumeReading: ['Continue without material', '不再等待，继续阅片'],
+  caseRequestedAt: ['Requested {time}', '申请时间 {time}'],
   materialNeeded: ['What is needed', '需要补充的资料'],
   furtherInformation: ['Further information', '补充说明'],
   send: ['Send', '发送'],

@@ -14,6 +14,7 @@ import { workstationOf } from '../displays/workstation';
 import { AdviceList, isAboutAdvice, reviewAdvice } from './advice';
 import { useChecks } from './checks';
 import { type Draft, isConflict, storedDraft, useDraft, useHasUnsavedDraft } from './draft';
+import { CorrectWithImages } from './images';
 import { FromMeeting } from './meeting/report';
 import { ReportSections, SECTIONS } from './reports';
 import { useReview } from './review';
@@ -63,7 +64,7 @@ export function Writing({ of, onSigned }: Props) {
 
   if (isOpen) return <Editor of={of} task={task} onClose={close} onSigned={onSigned} />;
   const mayOpen = task === 'correction' || (task === 'late' && finished !== of.summary.own?.number);
-  return mayOpen && <div><Button onClick={() => setOpen(true)}>{term('writingTask', task)}</Button></div>;
+  return mayOpen && <div className="row"><Button onClick={() => setOpen(true)}>{term('writingTask', task)}</Button><CorrectWithImages of={of} /></div>;
 }
 
 function Editor({ of, task, onClose, onSigned }: Props & { task?: Task; onClose: () => void }) {

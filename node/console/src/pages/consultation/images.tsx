@@ -142,7 +142,7 @@ export function CorrectWithImages({ of }: { of: Case }) {
   const send = ({ reason }: { reason: string }) => take({ action: 'reopen', reason }).then(() => setAsking(false));
   return (
     <div>
-      <Button type="primary" onClick={() => setAsking(true)}>{t('correctWithImages')}</Button>
+      <Button onClick={() => setAsking(true)}>{t('correctWithImages')}</Button>
       {isAsking && (
         <FormDialog title={t('correctWithImages')} submit="confirm" action={send} onCancel={() => setAsking(false)}>
           <TextField name="reason" label="correctionReason" extra={t('correctWithImagesHelp')} charsMax={2000} required />

@@ -21,7 +21,7 @@ export function Question({ of }: { of: Case }) {
   const { t, term } = useText();
   const { requester, requested } = of.summary;
   const supplements = of.timeline.filter(it => it.kind === 'supplemented' && it.text);
-  const facts = [usePersonName()(requester), of.department, of.phone, formatMinute(requested)];
+  const facts = [usePersonName()(requester), of.department, of.phone, t('caseRequestedAt', { time: formatMinute(requested) })];
   const hosting = of.hosting === 'whole' && isOwnReading(of.summary) ? undefined : of.hosting;
   const terms = [term('agreement', of.agreement), hosting && term('hostingMode', hosting), of.panel > 1 && t('panelOf', { count: of.panel })];
   return (

@@ -22,7 +22,7 @@ import { Writing } from './editor';
 import { Heading } from './heading';
 import { useCaseHistory } from './history';
 import { Doubt } from './identity';
-import { CorrectWithImages, Images, ImageTools, type Show, type ShownPlace, useIsViewable, type View } from './images';
+import { Images, ImageTools, type Show, type ShownPlace, useIsViewable, type View } from './images';
 import { useMarks } from './marks';
 import { Material, Question } from './material';
 import { MeetingCard, PlanMeeting } from './meeting/card';
@@ -115,6 +115,7 @@ function CaseView({ of }: { of: Case }) {
   const isAssigned = isOpenAssignment(of.summary.own);
   // Whoever has nothing to write has come for the signed report.
   const isAnswered = !isAssigned && of.reports.some(report => report.signer);
+  const experts = !!of.assignments.length && <Card size="small" title={t('assignedExperts')}><Assignments of={of} /></Card>;
   const brief = (
     <div className="case-brief stack tight">
       <Question of={of} />
@@ -147,14 +148,13 @@ function CaseView({ of }: { of: Case }) {
             <ImageTools {...{ of, view, marks, isLight, show }} onSwitch={needsOhif ? undefined : switchViewer} onClose={() => setView('hidden')} />
           )}
           <MeetingCard {...{ of, meeting, show }} />
-          <CorrectWithImages of={of} />
           <Writing of={of} onSigned={next?.open} />
           {!isAssigned && <Reports of={of} />}
           <div className="row case-offers"><ReferFromCase of={of} /><TeachFromCase of={of} /></div>
         </div>
         <div className="case-more stack">
           {isAssigned ? <Reports of={of} /> : <Revisions of={of} isOpen />}
-          {!!of.assignments.length && <Card size="small" title={t('assignedExperts')}><Assignments of={of} /></Card>}
+          {!isAssigned && experts}
         </div>
         <div className="case-aside stack">
           {isAnswered && brief}
@@ -162,6 +162,7 @@ function CaseView({ of }: { of: Case }) {
           <Material {...{ of, history, show }} />
           {!meeting.record && <PlanMeeting of={of} meeting={meeting} />}
           <Discussion of={of} show={show} />
+          {isAssigned && experts}
         </div>
         <div className="case-timeline"><CaseTimeline of={of} /></div>
       </div>

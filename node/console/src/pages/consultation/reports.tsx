@@ -64,7 +64,7 @@ function Tags({ of: { version, status, signer, superseded, withdrawn } }: { of: 
       {!!version && <strong>{t('versionNumber', { version })} </strong>}
       <span className={`tag ${superseded || withdrawn || signer ? 'plain' : 'caution'}`}>{term('reportStatus', status)}</span>{' '}
       {withdrawn && <span className="tag alarm">{term('caseAlert', 'report-withdrawn')}</span>}{' '}
-      {superseded && <span className="tag alarm">{t('reportSuperseded')}</span>}
+      {superseded && <span className={`tag ${signer ? 'alarm' : 'plain'}`}>{t('reportSuperseded')}</span>}
     </span>
   );
 }
