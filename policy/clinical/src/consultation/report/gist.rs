@@ -188,7 +188,7 @@ mod tests {
             ("未见骨折。", "建议2周后复查。", Abnormal),
             ("肝内未见占位。", "", Unmarked),
             ("颅内未见明显占位性病变。", "必要时复查。", Unmarked),
-            ("肺癌筛查未见异常。", "", Unmarked),
+            ("肺癌筛查：脂肪肝。", "", Abnormal),
             ("No mass, bleeding or infarct.", "", Unmarked),
         ] {
             assert_eq!(gist(impression, advice, &critical).map(|found| found.risk), Some(expected), "{impression}");
