@@ -155,7 +155,7 @@ fn costs(patients: u32) -> Vec<(&'static str, usize)> {
     clear(&world[B], &["PENDING_RECEIPTS"]);
     let world = start(world);
     let (a, b, caller) = (&world[A], &world[B], doctor(&world[B], NEW));
-    let events: [(&str, &dyn Fn()); 18] = [
+    let events: [(&str, &dyn Fn()); 19] = [
         ("an idle hour", &|| pass(&world, HOUR_MS)),
         ("ledger entries", &|| world.commit_filler(10)),
         ("a visit", &|| visit(b, NEW)),
@@ -173,6 +173,7 @@ fn costs(patients: u32) -> Vec<(&'static str, usize)> {
         ("a referral", &|| refer_and_cancel(a, NEW)),
         ("a report", &|| sign(&world, &open_case, &expert)),
         ("today's patients", &|| assert_eq!(ok(b.feeds.follow_up.todays_patients(&caller)).0.len(), 1)),
+        ("a patient's gist", &|| drop(crate::internal::patient_gist(b, &caller, &identifier(&typed(NEW))).unwrap())),
         ("pending prompts", &|| assert!(ok(b.feeds.follow_up.pending_prompts(&caller)).is_empty())),
         ("pending referrals", &|| assert_eq!(b.exchange.referrals.pending(&caller).unwrap(), 1)),
         ("open alerts", &|| assert!(ok(b.recognition.alerts.open(&caller)).is_empty())),

@@ -118,14 +118,22 @@ impl Cases {
         Ok(Some(RowGist { report, critical }))
     }
 
-    /// Whether a new report had a critical finding, and whether it is serious. Only such a one is read from the disk.
-    pub(crate) fn gravity(&self, caller: &Caller, case: &Case) -> Reverse<(bool, bool)> {
+    /// Tells whether a new report had a critical finding, and whether it is serious. Only such a one costs a read of the
+    /// disk. An error only costs a row its place, and shows when the row is worded.
+    pub(crate) fn gravity<'a>(&'a self, caller: &'a Caller) -> impl Fn(&Case) -> Reverse<(bool, bool)> + 'a {
+        let settings = self.writer.standards.consultation_settings().ok();
         let is_serious = |report: Option<Gist>| report.is_some_and(|report| report.risk == Risk::Serious);
-        let may_be_grave = case.has_new_report_for(caller)
-            && (!case.state.critical.is_empty() || self.signed_gist(case).is_ok_and(is_serious));
-        // An error only costs the row its place, and shows when the row is worded.
-        let shown = if may_be_grave { self.case_gist(caller, case).ok().flatten() } else { None };
-        Reverse(shown.map_or((false, false), |shown| (!shown.critical.is_empty(), is_serious(shown.report))))
+        move |case: &Case| {
+            let reads_as_serious = || {
+                let Some((signed, settings)) = case.state.signed().zip(settings.as_ref()) else { return false };
+                let text = &signed.report.text;
+                is_serious(gist(&text.impression, &text.advice, &settings.value.critical))
+            };
+            let may_be_grave =
+                case.has_new_report_for(caller) && (!case.state.critical.is_empty() || reads_as_serious());
+            let shown = if may_be_grave { self.case_gist(caller, case).ok().flatten() } else { None };
+            Reverse(shown.map_or((false, false), |shown| (!shown.critical.is_empty(), is_serious(shown.report))))
+        }
     }
 
     /// The names of a study's findings without a case that still stand.

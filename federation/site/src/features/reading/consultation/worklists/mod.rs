@@ -265,10 +265,11 @@ impl Worklists {
             cases.retain(|it| !unsigned.contains_key(&it.id()));
             cases.extend(unsigned.into_values());
         }
+        let gravity = self.cases.gravity(caller);
         cases.sort_by_cached_key(|it| {
             let is_critical = self.alerts(caller, it).first().is_some_and(|alert| *alert <= Alert::Critical);
             let is_emergency = it.state.is_open && it.state.request.urgency == Urgency::Emergency;
-            let risk = (!is_critical, !is_emergency, self.cases.gravity(caller, it));
+            let risk = (!is_critical, !is_emergency, gravity(it.as_ref()));
             (risk, !it.state.is_open, self.triage.priority(it), it.state.request.service, it.state.due)
         });
         cases
