@@ -32,11 +32,14 @@ function batched(read: (studies: string[]) => Promise<Label[]>) {
 const ownLabel = batched(studies => call(api.POST('/studies/labels', { ...BACKGROUND, body: { studies } })));
 const viewableLabel = batched(labelsOf);
 
-/** A study that is not here, or not for this user to see, has no name. */
-export function useStudyTexts(uids: string[]): string[] {
-  const { t } = useText();
+/** A study that is not here, or not for this user to see, has none. */
+export function useStudyLabels(uids: string[]) {
   const { may } = useAbilities();
   const read = async (uid: string) => (may('sensitivity') ? await ownLabel(uid) : null) ?? (may('images') ? viewableLabel(uid) : null);
-  const labels = useQueries({ queries: uids.map(uid => ({ queryKey: ['study-label', uid], queryFn: () => read(uid), staleTime: 60_000 })) });
-  return labels.map(({ data, isLoading }) => (data ? studyText(data) : isLoading ? '…' : t('unnamedStudy')));
+  return useQueries({ queries: uids.map(uid => ({ queryKey: ['study-label', uid], queryFn: () => read(uid), staleTime: 60_000 })) });
+}
+
+export function useStudyTexts(uids: string[]): string[] {
+  const { t } = useText();
+  return useStudyLabels(uids).map(({ data, isLoading }) => (data ? studyText(data) : isLoading ? '…' : t('unnamedStudy')));
 }

@@ -23,6 +23,7 @@ export const CRITICAL_TEXT = {
   directMore: ['More critical findings are waiting', '还有其他危急值待确认'],
   directNoneOpen: ['All have been answered.', '均已确认。'],
   directNoStudy: ['No study has been matched. Check the patient.', '尚未对应到检查，请核对患者。'],
+  directRaisedAt: ['Raised {time}', '上报时间 {time}'],
   directWithheld: [
     'The study is sensitive. Only the author, the responsible doctor, those who answered and senior doctors can read this finding.',
     '该检查为敏感检查，危急值内容仅上报人、责任医师、接报人和上级医师可见。',

@@ -2,14 +2,19 @@
 import { useQueryClient } from '@tanstack/react-query';
 import { Alert, Button, Input } from 'antd';
 import { useState } from 'react';
+import { useAbilities } from '../../abilities';
 import { api, call, type Schema } from '../../api/client';
+import { useStudyLabels } from '../../api/study_labels';
 import { TOPICS } from '../../api/topics';
 import { DialogPatient, Field, FormDialog, TextField } from '../../components/form';
+import { ExaminationLine } from '../../components/report';
 import { formatName, formatTime } from '../../format';
 import { type TextKey, useText } from '../../i18n';
+import { useSession } from '../../session/state';
 import { CallForm, RaiseForm, useFindingName } from '../consultation/critical';
 import { Countdown } from '../consultation/summary';
 import { joined, patientIn } from '../home/work';
+import { ReportsDialog } from '../reports/reading';
 import { type Doctor, DoctorState, useOpening } from './doctor';
 
 export type Finding = Schema['DirectFinding'];
@@ -66,9 +71,10 @@ export function FindingCard({ finding, doctor, isOpened, onStart }: CardProps) {
   }
   const description = (
     <div className="stack tight">
-      <p className="written">{hasEvent(finding, 'withdrawn') ? <del>{finding.text}</del> : finding.text}</p>
+      <p className="written statement">{hasEvent(finding, 'withdrawn') ? <del>{finding.text}</del> : finding.text}</p>
       {!finding.text && <p className="muted">{t('directWithheld')}</p>}
-      <p>{joined(finding.examination, finding.accession, finding.by.replace(/@(hl7|token)$/, ''), formatTime(finding.raised))}</p>
+      {finding.study_uid && finding.text && <FindingStudy finding={finding} />}
+      <p>{joined(finding.examination, finding.accession, finding.by.replace(/@(hl7|token)$/, ''), t('directRaisedAt', { time: formatTime(finding.raised) }))}</p>
       {(!finding.study_uid || finding.identity_in_doubt) && <strong>{t(finding.study_uid ? 'directInDoubt' : 'directNoStudy')}</strong>}
       <DoctorState doctor={doctor} />
       {finding.events.map((it, at) => <p key={at} className="written">{eventOf(it)}</p>)}
@@ -82,6 +88,27 @@ export function FindingCard({ finding, doctor, isOpened, onStart }: CardProps) {
     </div>
   );
   return <Alert type={finding.open ? 'error' : 'info'} title={joined(patientIn(finding), nameOf(finding))} description={description} />;
+}
+
+/** When and where the patient was examined, and the way to the study's report. */
+function FindingStudy({ finding }: { finding: Finding }) {
+  const { t } = useText();
+  const { may } = useAbilities();
+  const hospital = useSession().site_name;
+  const label = useStudyLabels([finding.study_uid])[0]?.data;
+  const [isOpen, setOpen] = useState(false);
+  if (!label) return null;
+  const examination = { date: label.study_date, hospital };
+  const hasReport = may('images') && label.modalities.some(modality => modality === 'SR' || modality === 'DOC');
+  return (
+    <div className="row">
+      <ExaminationLine of={examination} />
+      {hasReport && <Button size="small" onClick={() => setOpen(true)}>{t('readReport')}</Button>}
+      {isOpen && (
+        <ReportsDialog title={joined(patientIn(finding), finding.examination)} examination={examination} query={{ study: finding.study_uid }} onClose={() => setOpen(false)} />
+      )}
+    </div>
+  );
 }
 
 /** The dialog outlasts the finding's card, and answers only the revision that the user has read. */
