@@ -19,6 +19,8 @@ use crate::features::consultation::wire::Text;
 pub use crate::features::doubts::{Enquiry, doubt_lines, is_footnote, is_only_remote_doubt};
 pub use crate::features::export_refusals::{ExportRefusals, Refusal};
 pub use crate::features::film::accesses::{AccessLog, LoggedAccess, read_accesses, unconfirmed_hospitals};
+use crate::features::follow_ups::Listed;
+pub use crate::features::follow_ups::quotes::FollowUpGists;
 pub use crate::features::leases::{LEASE_MS, Leases, LookKind, Opened, Opening};
 pub use crate::features::orders::authorship::{Answer, Author, Limit, NewAnswers, Save};
 pub use crate::features::orders::conditions::conditions_of;
@@ -71,6 +73,12 @@ pub fn patient_gist(site: &Site, caller: &Caller, patient: &Identifier) -> Resul
 pub fn referral_gist(site: &Site, caller: &Caller, referral: &Referral) -> Result<Option<RowGist>> {
     let report = site.exchange.referrals.gist(caller, referral)?;
     Ok(report.map(|report| RowGist { report: Some(report), critical: Vec::new() }))
+}
+
+/// What a follow-up's row says of its two studies. It blocks, and the list has audited the row.
+pub fn follow_up_gists(site: &Site, caller: &Caller, listed: &Listed) -> Result<FollowUpGists> {
+    let cases = &site.exchange.consultations.cases;
+    site.exchange.follow_ups.gists(listed, |study| cases.study_gist(caller, study, &*site.feeds.follow_up.images))
 }
 
 pub fn referral_waits_for(site: &Site, caller: &Caller, referral: &Referral) -> Result<bool> {

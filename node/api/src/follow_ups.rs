@@ -6,6 +6,7 @@ use utoipa::ToSchema;
 
 use crate::operation::operations;
 use crate::paging::{Page, Window};
+use crate::rows::RowFindings;
 use crate::states::states;
 
 operations! {
@@ -119,6 +120,10 @@ pub struct FollowUp {
     pub performed: Option<FollowUpExamination>,
     /// Any of `unchecked`, `no-item`, `unlinked`, `in-doubt`, `incomplete` and `other-item`.
     pub missing: Vec<String>,
+    /// What the study with the advice has found. Null if that may not be quoted.
+    pub earlier: Option<RowFindings>,
+    /// What `performed` has found. Null if that may not be quoted, as for another site's study.
+    pub result: Option<RowFindings>,
 }
 
 impl From<Listed> for FollowUp {
@@ -150,6 +155,8 @@ impl From<Listed> for FollowUp {
                 has_report: it.has_report,
             }),
             missing: listed.lacks.into_iter().map(|it| <&str>::from(it).to_owned()).collect(),
+            earlier: None,
+            result: None,
         }
     }
 }

@@ -5,10 +5,22 @@ use tessera_api::follow_ups::{
 };
 use tessera_api::paging::{Page, Window};
 use tessera_api::{Error, Result};
-use tessera_site::features::follow_ups::{List, Step};
+use tessera_base::internal::spawn_blocking;
+use tessera_site::features::follow_ups::{List, Listed, Step};
+use tessera_site::internal::follow_up_gists;
+use tessera_site::{Caller, Site};
 
 use super::Context;
 use super::lists::{page, paging};
+
+/// It blocks.
+fn row_of(site: &Site, caller: &Caller, listed: Listed) -> Result<FollowUp> {
+    let gists = follow_up_gists(site, caller, &listed)?;
+    let mut row = FollowUp::from(listed);
+    row.earlier = gists.earlier.map(Into::into);
+    row.result = gists.result.map(Into::into);
+    Ok(row)
+}
 
 impl FollowUpApi for Context {
     async fn search_follow_ups(&self, body: FollowUpSearch, window: Window) -> Result<Page<FollowUp>> {
@@ -19,7 +31,11 @@ impl FollowUpApi for Context {
             FollowUpList::Closed => List::Closed,
         };
         let found = self.site().exchange.follow_ups.list(&self.caller, list, !body.all, paging(&window)?).await?;
-        Ok(page(found.items.into_iter().map(FollowUp::from), found.next))
+        let node = self.node.clone();
+        let caller = self.caller.clone();
+        let word = move |listed| row_of(&node.site, &caller, listed);
+        let rows = spawn_blocking(move || found.items.into_iter().map(word).collect::<Result<Vec<_>>>()).await??;
+        Ok(page(rows, found.next))
     }
 
     async fn take_follow_up_step(&self, body: FollowUpStep) -> Result<()> {

@@ -3,6 +3,8 @@
 use std::cell::Cell;
 
 use futures::future;
+use tessera_clinical::internal::Risk;
+use tessera_policy::VisibilityClass;
 
 use super::erase;
 use super::examinations::{
@@ -11,6 +13,7 @@ use super::examinations::{
 use crate::Result;
 use crate::catalogue::Description;
 use crate::features::follow_ups::{self, Lack, List, Listed};
+use crate::internal::follow_up_gists;
 use crate::tests::harness::{A, B, EXAMINED, HOUR_MS, World, error_code, examined, ok, paged, ready};
 
 const ADVICE: &str = "右肺结节，建议1周后复查。";
@@ -99,6 +102,34 @@ fn a_closed_follow_up_follows_corrections_also_across_a_restart() {
         world.restart(A);
         world.publish(B);
         assert_eq!(shown(&world), expected, "{name}");
+    }
+}
+
+#[test]
+fn a_list_quotes_the_new_result_only_of_the_sites_own_ordinary_study() {
+    const GROWN: &str = "右肺结节较前增大。";
+    type Case = (&'static str, usize, &'static str, Step, Option<(&'static str, Risk)>);
+    let cases: [Case; 7] = [
+        ("it has grown", A, GROWN, |_| {}, Some((GROWN, Risk::Serious))),
+        ("nothing is recognised", A, "未见异常。", |_| {}, Some(("未见异常。", Risk::Unmarked))),
+        ("it has no conclusion", A, "结节影。\n肺气肿。", |_| {}, None),
+        ("another hospital holds it", B, GROWN, |_| {}, None),
+        ("it is sensitive", A, GROWN, |world| world.conceal(SCAN, VisibilityClass::Hidden), None),
+        ("the advising study is sensitive", A, GROWN, |world| world.conceal(EXAMINED, VisibilityClass::Hidden), None),
+        ("it is another patient's", A, GROWN, |world| move_away(world, A, SCAN), None),
+    ];
+    for (name, holder, text, step, expected) in cases {
+        let (world, _) = advised(ADVICE, true);
+        perform(&world, holder, chest(&world, SCAN));
+        world.report_on(holder, chest(&world, SCAN), text);
+        assert_eq!(rows(&world)[0].follow_up.list(), List::Done, "{name}");
+        step(&world);
+        let row = rows(&world).remove(0);
+        let gists = follow_up_gists(&world[A], &world[A].caller(), &row).unwrap();
+        let result = gists.result.and_then(|gist| gist.report);
+        assert_eq!(result.as_ref().map(|report| (report.quote.as_str(), report.risk)), expected, "{name}");
+        let earlier = gists.earlier.and_then(|gist| gist.report).map(|report| report.quote);
+        assert_eq!(earlier.as_deref(), (!row.is_sensitive).then_some(ADVICE), "{name}");
     }
 }
 

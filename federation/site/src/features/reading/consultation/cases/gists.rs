@@ -180,7 +180,8 @@ impl Cases {
         Ok(studies)
     }
 
-    fn study_gist(&self, caller: &Caller, uid: &str, images: &dyn Images) -> Result<Option<RowGist>> {
+    /// What a row says of one of the caller's site's studies. It blocks.
+    pub(crate) fn study_gist(&self, caller: &Caller, uid: &str, images: &dyn Images) -> Result<Option<RowGist>> {
         let grounds = [Ground::Released(uid.into()), Ground::Undoubted(uid.into())];
         if self.is_sensitive(uid)?
             || self.holder.validity.check(Viewer::Node, &grounds)?.is_some()
