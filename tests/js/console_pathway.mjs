@@ -10,12 +10,13 @@ import { inFirstScreen } from './first_screen.mjs';
 import { nextImage, viewed } from './reading_driver.mjs';
 
 const [setupFile, shots, walk] = process.argv.slice(2);
-const { accounts, patient, examined, reading } = JSON.parse(readFileSync(setupFile, 'utf8'));
+const { accounts, patient, examined, repeated, grown: grownOn, reading } = JSON.parse(readFileSync(setupFile, 'utf8'));
 const driver = await startDriver(shots, [patient.split(':')[1]]);
 
 const signIn = name => driver.signIn(accounts[name], 'zh-CN');
 const daysAfter = (ms, days) => new Date(ms + days * 86_400_000).toISOString().slice(0, 10);
 const tick = (within, name) => within.getByRole('radio', { name, exact: true }).check();
+const region = (page, name) => page.getByRole('region', { name, exact: true });
 const question = (page, label) => dialog(page).locator('.ant-form-item').filter({ hasText: label });
 
 const [DAY, DUE] = [daysAfter(Date.now(), 3), daysAfter(Date.parse(examined), 28)];
@@ -23,7 +24,23 @@ const ITEM = '胸部CT增强';
 const ADVICE = '建议4周后复查胸部CT平扫';
 const FURTHER = '建议增强CT进一步检查';
 const WARNINGS = ['有对比剂不良反应史', '肾功能异常'];
-const PERFORMED = /已在.*city.*复查/;
+const PERFORMED = new RegExp(`复查日期 ${repeated} · .*city`);
+const IMPRESSION = '右肺上叶结节，考虑炎性。';
+const EARLIER = `上次报告（检查日期 ${examined}）：${IMPRESSION}`;
+const GROWN = '右肺上叶结节较前增大。';
+
+async function onSmallScreen(name) {
+  const page = await signIn(name);
+  await page.setViewportSize({ width: 1366, height: 768 });
+  return page;
+}
+
+/** All are on the first screen, and none begins above the one before it. */
+async function fromTheTop(...locators) {
+  await inFirstScreen(...locators);
+  const tops = await Promise.all(locators.map(async locator => Math.round((await locator.first().boundingBox()).y)));
+  assert.deepEqual(tops, [...tops].sort((one, other) => one - other), locators.join());
+}
 
 /** Opens a sheet, and checks what the printer gets. Returns that text. */
 async function printed(page, name, texts) {
@@ -145,7 +162,7 @@ async function report() {
   await page.evaluate(id => void (window.location.hash = `#/consultation/${id}`), reading);
   await viewed(page, await nextImage(page));
   await field(page, '影像所见').fill('右肺上叶见结节，直径约 8 mm。');
-  await field(page, '诊断意见').fill('右肺上叶结节，考虑炎性。');
+  await field(page, '诊断意见').fill(IMPRESSION);
   await field(page, '建议').fill(`${ADVICE}。`);
   await inFirstScreen(page.getByText(`应于 ${DUE} 复查`), button(page, '签发报告'));
   await field(page, '建议').fill(`${ADVICE}。${FURTHER}。`);
@@ -175,7 +192,7 @@ async function referrerLearns(texts) {
 /** A scan without a report closes nothing. */
 async function unreported() {
   const page = await signIn('clinician');
-  await task(page, '患者逾期未复查').waitFor();
+  for (const text of [`应复查日期 ${DUE}`, EARLIER]) await see(task(page, '患者逾期未复查'), text);
   await go(page, '复查随访');
   for (const text of [DUE, '已逾期', PERFORMED, '尚未出具报告']) await see(row(page, ADVICE), text);
   await button(page, '由我负责').click();
@@ -184,10 +201,15 @@ async function unreported() {
   await referrerLearns(['报告已出具', '复查已逾期', `应复查日期：${DUE}`]);
 }
 
+/** Another hospital's report is not quoted, and needs the patient's consent. */
 async function closed() {
-  const page = await signIn('clinician');
+  const page = await onSmallScreen('clinician');
+  const done = task(page, '患者已复查，请确认');
+  await fromTheTop(done.getByText('有新的检查报告'), done.getByText(EARLIER));
+  await see(done, PERFORMED);
+  assert.doesNotMatch(await done.innerText(), /已吸收/);
   await handle(page, '患者已复查，请确认');
-  await see(dialog(page), PERFORMED);
+  await fromTheTop(region(page, '本次复查结果').getByText(`检查日期 ${repeated}`), button(page, '到患者页面调阅'), region(page, '上次报告').getByText(IMPRESSION));
   await screenshot(page, shots, 'pathway-done');
   await submit(page, '确认知悉');
   await task(page, '复查').waitFor({ state: 'detached' });
@@ -198,4 +220,31 @@ async function closed() {
   await referrerLearns(['请在患者页面查找该次复查']);
 }
 
-await driver.run([{ booking, report, unreported, closed }[walk]]);
+/** The new result comes first in the row and in the dialog, and the earlier impression follows with its own date. */
+async function grown() {
+  const page = await onSmallScreen('clinician');
+  const done = task(page, '患者已复查，请确认');
+  await fromTheTop(done.getByText(GROWN), done.getByText(EARLIER));
+  await inFirstScreen(done.getByText(new RegExp(`复查日期 ${grownOn} · .*county`)));
+  assert.equal(await done.getAttribute('data-rank'), 'urgent');
+  await screenshot(page, shots, 'pathway-grown-home');
+  await go(page, '复查随访');
+  await fromTheTop(row(page, GROWN).getByText(GROWN), row(page, GROWN).getByText(EARLIER));
+  await screenshot(page, shots, 'pathway-grown-list');
+  await button(page, '查看结果').click();
+  const result = text => region(page, '本次复查结果').getByText(text);
+  const earlier = text => region(page, '上次报告').getByText(text);
+  await fromTheTop(
+    result(`检查日期 ${grownOn}`), result(GROWN), result('胸外科就诊。'), result('直径约 12 mm'), earlier(`检查日期 ${examined}`), earlier(IMPRESSION), button(page, '确认知悉'),
+  );
+  await screenshot(page, shots, 'pathway-grown', { animations: 'disabled' });
+
+  // A signed report is filed as a structured report and a PDF, and is shown once.
+  await button(page, '查看全文').click();
+  const signed = text => dialog(page).getByText(text);
+  await fromTheTop(signed(`检查日期 ${examined}`), signed(IMPRESSION), signed(ADVICE), signed('直径约 8 mm'), signed('下载 PDF 报告'));
+  assert.deepEqual([await dialog(page).locator('article').count(), await page.locator('object').count()], [1, 0]);
+  await screenshot(page, shots, 'pathway-earlier', { animations: 'disabled' });
+}
+
+await driver.run([{ booking, report, unreported, closed, grown }[walk]]);

@@ -24,6 +24,8 @@ const EARLIER: Study = Study { days_ago: 400, body_part: "HEAD", description: "�
 /// It is dated back, so that the advised four weeks have passed.
 const BOOKED: Study = Study { days_ago: 30, description: "胸部CT增强", ..chest("2.25.752") };
 const REPEATED: Study = Study { days_ago: 1, ..chest("2.25.753") };
+/// The county's own, which arrives last but was made before the city's.
+const GROWN: Study = Study { days_ago: 2, ..chest("2.25.754") };
 
 /// The node, the user name, the role, the title and the full name.
 const ACCOUNTS: [(usize, &str, &str, &str, &str); 5] = [
@@ -102,6 +104,8 @@ fn a_townships_booking_leads_to_a_follow_up_that_a_third_hospital_closes() {
     let (accounts, examined) = (add_accounts(&federation), days_ago(BOOKED.days_ago));
     prepare(&federation);
     let mut setup = json!({"accounts": accounts, "patient": PATIENT, "examined": examined});
+    setup["repeated"] = days_ago(REPEATED.days_ago).into();
+    setup["grown"] = days_ago(GROWN.days_ago).into();
     walk(&federation, &setup, "booking");
 
     let password = text(&accounts["senior"]["password"]);
@@ -113,19 +117,26 @@ fn a_townships_booking_leads_to_a_follow_up_that_a_third_hospital_closes() {
     setup["reading"] = case["summary"]["id"].clone();
     walk(&federation, &setup, "report");
 
-    let await_listed = |list: &str| {
+    let await_listed = |list: &str, study: &Study| {
         federation.settle();
         let look = || senior.post("/api/v1/follow-ups/search", &json!({"list": list, "all": true})).json();
-        await_value(list, look, |it| it["items"][0]["performed"]["study_uid"] == REPEATED.uid);
+        await_value(list, look, |it| it["items"][0]["performed"]["study_uid"] == study.uid);
     };
     store(&federation, CITY, &[REPEATED]);
-    await_listed("open");
+    await_listed("open", &REPEATED);
     let undated = senior.post("/api/v1/follow-ups/search", &json!({"list": "undated", "all": true})).json();
     assert_eq!(undated["items"], json!([]), "the signer dismissed the other advice");
     walk(&federation, &setup, "unreported");
 
     let report = file(&federation, "report.txt", "右肺上叶结节已吸收。");
     federation.nodes[CITY].run(&["report", "attach", "--study", REPEATED.uid, &report]).success();
-    await_listed("done");
+    await_listed("done", &REPEATED);
     walk(&federation, &setup, "closed");
+
+    store(&federation, COUNTY, &[GROWN]);
+    let written = "影像所见：右肺上叶实性结节，直径约 12 mm。\n诊断意见：右肺上叶结节较前增大。\n建议：胸外科就诊。";
+    let report = file(&federation, "grown.txt", written);
+    federation.nodes[COUNTY].run(&["report", "attach", "--study", GROWN.uid, &report]).success();
+    await_listed("done", &GROWN);
+    walk(&federation, &setup, "grown");
 }

@@ -4,7 +4,6 @@ import { Button, Input, Select } from 'antd';
 import { useState } from 'react';
 import { useCatalogue, useNames } from '../../api/catalogue';
 import { api, call, type Schema } from '../../api/client';
-import { useSiteNames } from '../../api/sites';
 import { Failure } from '../../components/feedback';
 import { Field, FormDialog, TextField } from '../../components/form';
 import { formatName } from '../../format';
@@ -23,21 +22,26 @@ const NOTES: Record<string, TextKey> = {
 };
 
 export function Progress({ of, list }: { of: FollowUp; list: List }) {
-  const [{ t }, { nameOf }, { performed, ended }] = [useText(), useSiteNames(), of];
-  if (ended != null) return <p className="narrow">{t('followEnded', { reason: ended || '—' })}</p>;
+  const { t } = useText();
+  if (of.ended != null) return <p>{t('followEnded', { reason: of.ended || '—' })}</p>;
   const notes = [...of.missing, ...(list === 'open' ? [of.reminder] : [])].flatMap(it => NOTES[it] ?? []);
   return (
-    <div style={{ maxWidth: 180 }}>
-      {performed && <p>{t('followPerformed', { site: nameOf(performed.site), date: performed.date })}</p>}
-      {performed?.is_late && <p>{t('followLate')}</p>}
-      {performed?.has_report === false && <p>{t('followUnreported')}</p>}
-      {!performed && !notes.length && (list === 'done' || list === 'closed') && <p>{t('followWithheld')}</p>}
+    <>
+      {of.performed?.is_late && <p>{t('followLate')}</p>}
       {notes.map(it => <p key={it} className="muted">{t(it)}</p>)}
-    </div>
+    </>
   );
 }
 
-export function Steps({ of, list, onDone }: { of: FollowUp; list: List; onDone?: () => void }) {
+interface StepsProps {
+  of: FollowUp;
+  list: List;
+  onDone?: () => void;
+  /** A row has this in place of the acknowledgement, which follows the reading. */
+  onRead?: () => void;
+}
+
+export function Steps({ of, list, onDone, onRead }: StepsProps) {
   const [{ t }, { nameOf }, client, openPatient] = [useText(), useNames(), useQueryClient(), useOpenPatient()];
   const [items, { user }] = [useCatalogue().data?.items ?? [], useSession().session];
   const [dialog, setDialog] = useState<'plan' | 'end'>();
@@ -50,16 +54,18 @@ export function Steps({ of, list, onDone }: { of: FollowUp; list: List; onDone?:
   }
   const step = useMutation({ mutationFn: (action: Schema['FollowUpAction']) => take(action) });
   const isOpen = list === 'open' || list === 'undated';
+  const size = onRead && 'small';
   const title = (key: TextKey) => `${t(key)} · ${formatName(of.patient_name)}`;
   return (
     <>
-      <div className="row" style={{ maxWidth: 170 }}>
-        <Button size="small" onClick={() => openPatient(of.patient)}>{t('examsOpenPatient')}</Button>
-        {list === 'done' && <Button size="small" type="primary" onClick={() => step.mutate('acknowledge')}>{t('acknowledge')}</Button>}
-        {isOpen && <Button size="small" onClick={() => setDialog('plan')}>{t('followPlan')}</Button>}
-        {isOpen && of.doctor !== user.name.toLowerCase() && <Button size="small" onClick={() => step.mutate('take-over')}>{t('followTake')}</Button>}
-        {isOpen && <Button size="small" onClick={() => setDialog('end')}>{t('followEnd')}</Button>}
-        {of.ended != null && <Button size="small" onClick={() => step.mutate('resume')}>{t('followResume')}</Button>}
+      <div className="row follow-up-actions">
+        {onRead && <Button size={size} type={list === 'done' ? 'primary' : 'default'} onClick={onRead}>{t(of.performed?.has_report ? 'followReadResult' : 'readReport')}</Button>}
+        {!onRead && list === 'done' && <Button size={size} type="primary" onClick={() => step.mutate('acknowledge')}>{t('acknowledge')}</Button>}
+        <Button size={size} onClick={() => openPatient(of.patient)}>{t('examsOpenPatient')}</Button>
+        {isOpen && <Button size={size} onClick={() => setDialog('plan')}>{t('followPlan')}</Button>}
+        {isOpen && of.doctor !== user.name.toLowerCase() && <Button size={size} onClick={() => step.mutate('take-over')}>{t('followTake')}</Button>}
+        {isOpen && <Button size={size} onClick={() => setDialog('end')}>{t('followEnd')}</Button>}
+        {of.ended != null && <Button size={size} onClick={() => step.mutate('resume')}>{t('followResume')}</Button>}
       </div>
       <Failure error={step.error} />
       {dialog === 'plan' && (
