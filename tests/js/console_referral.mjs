@@ -107,6 +107,8 @@ async function readResult(page) {
   await menuCount(page, 'referrals', 1);
   await handle(page, '转诊有新进展');
   await menuCount(page, 'referrals', 0);
+  await page.setViewportSize({ width: 1366, height: 768 });
+  await inFirstScreen(page.getByText('陈旧性结节。'), page.getByText(ADVICE), page.getByText(RESULT_STUDY), button(page, '查看报告'));
   await go(page, '双向转诊');
   await inFirstScreen(row(page, '陈旧性结节。'));
   assert.doesNotMatch(await row(page, '陈旧性结节。').innerText(), /待处理/);

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { screenshot } from './chromium.mjs';
 import { button, closeDialog, dialog, field, go, row, search, see, startDriver, studyMenu } from './console_driver.mjs';
+import { inFirstScreen } from './first_screen.mjs';
 import { startReading, viewed } from './reading_driver.mjs';
 import { fitsScreen, LAPTOP } from './reading_viewer.mjs';
 import { closeViewer, lightImage, shownImages, viewerFrame } from './viewer_driver.mjs';
@@ -24,7 +25,7 @@ const showsImages = (frame, ...expected) => shownImages(frame, panes => panes.ma
 
 /** That study's report is there and no other, with a warning exactly if there is a `newer` study. */
 async function showsReport(place, study, newer) {
-  await see(place, study.report);
+  for (const text of [`检查日期 ${study.date}`, study.report]) await see(place, text);
   if (newer) await see(place, new RegExp(`${NOT_LATEST}.*${newer.date}`));
   const text = await place.innerText();
   assert.deepEqual(Object.values(studies).filter(it => text.includes(it.report)), [study]);
@@ -34,6 +35,7 @@ async function showsReport(place, study, newer) {
 async function opensReport(page, control, study, newer) {
   await control.click();
   await showsReport(dialog(page), study, newer);
+  await inFirstScreen(dialog(page).getByText(`检查日期 ${study.date}`), dialog(page).getByText(study.report));
   await screenshot(page, shots, `returning-report-${study.date}`, { animations: 'disabled' });
   await closeDialog(page);
 }
@@ -50,7 +52,9 @@ async function previews(page, study, newer) {
 async function townshipAfterOneYear() {
   const page = await signIn('doctor');
   await search(page, patient);
-  await previews(page, county);
+  await page.setViewportSize({ width: 1366, height: 768 });
+  const preview = await previews(page, county);
+  await inFirstScreen(preview.getByText(`检查日期 ${county.date}`), preview.getByText(county.report));
   await opensReport(page, await studyMenu(listed(page.locator('.timeline'), first), '报告'), first, county);
 }
 

@@ -33,11 +33,11 @@ export function ExaminationLine({ of: { date, hospital }, children }: { of: Exam
   );
 }
 
-function Part({ of: { kind, text } }: { of: Section }) {
+function Part({ of: { kind, text }, headings }: { of: Section; headings?: Partial<typeof HEADINGS> }) {
   const { t } = useText();
   return (
     <div data-section={kind}>
-      {isHeaded(kind) && <h3>{t(HEADINGS[kind])}</h3>}
+      {isHeaded(kind) && <h3>{t(headings?.[kind] ?? HEADINGS[kind])}</h3>}
       <ReportText text={text} />
     </div>
   );
@@ -51,19 +51,22 @@ interface Props {
   /** Its version or standing. */
   tags?: ReactNode;
   sections: Section[];
+  /** For a text whose sections have other names. */
+  headings?: Partial<typeof HEADINGS>;
   /** The signatures and the links. */
   children?: ReactNode;
 }
 
-export function ReportView({ examination, time, tags, sections, children }: Props) {
+export function ReportView({ examination, time, tags, sections, headings, children }: Props) {
   const { t } = useText();
   const answer = sections.filter(isAnswer);
+  const part = (section: Section) => <Part key={section.kind} of={section} headings={headings} />;
   const facts = <>{time && <span className="muted">{t('reportedAt', { time })}</span>}{tags}</>;
   return (
     <article className="report stack tight">
       {examination ? <ExaminationLine of={examination}>{facts}</ExaminationLine> : <p className="examination-line">{facts}</p>}
-      {!!answer.length && <div className="report-answer">{answer.map(section => <Part key={section.kind} of={section} />)}</div>}
-      {sections.filter(section => !isAnswer(section)).map(section => <Part key={section.kind} of={section} />)}
+      {!!answer.length && <div className="report-answer">{answer.map(part)}</div>}
+      {sections.filter(section => !isAnswer(section)).map(part)}
       {children}
     </article>
   );

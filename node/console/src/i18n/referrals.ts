@@ -19,6 +19,7 @@ export const REFERRAL_TEXT = {
   referralDate: ['Preferred date', '期望日期'],
   referralUrgencyHelp: ['In an emergency, telephone the hospital too.', '急诊转诊请同时电话联系接收医院。'],
   referralPhone: ['Contact telephone', '联系电话'],
+  referralNewStudies: ['Studies made for this referral', '本次转诊所做的检查'],
   referralStudies: ['Enclosed studies', '随附检查'],
   referralStudiesHelp: ["The other hospital's doctors can open their images and reports.", '对方医院的医师可调阅所选检查的影像和报告。'],
   referralNoStudies: ['No study of this patient was found here, so none is enclosed.', '本院未找到该患者的检查，本次不附影像。'],

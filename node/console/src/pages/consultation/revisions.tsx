@@ -5,17 +5,20 @@ import { useMemo } from 'react';
 import { api, call } from '../../api/client';
 import { type Case, isOpenAssignment } from '../../api/consultation';
 import { Loaded } from '../../components/feedback';
+import { formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { type Draft, storedDraft, type Text } from './draft';
 import { SECTIONS } from './reports';
 import { compare, merge } from './wording';
 
 const TAGS = { same: 'span', removed: 'del', added: 'ins' } as const;
+const [FINDINGS, ...ANSWER] = SECTIONS;
+const ANSWER_FIRST = [...ANSWER, FINDINGS];
 
 function Differences({ before, after }: { before: Text; after: Text }) {
   const { t } = useText();
   const changed = useMemo(
-    () => SECTIONS.filter(([name]) => before[name] !== after[name]).map(([name, label]) => ({ label, runs: compare(before[name] ?? '', after[name] ?? '') })),
+    () => ANSWER_FIRST.filter(([name]) => before[name] !== after[name]).map(([name, label]) => ({ label, runs: compare(before[name] ?? '', after[name] ?? '') })),
     [before, after],
   );
   return (
@@ -41,7 +44,9 @@ export function Revisions({ of, isOpen }: { of: Case; isOpen: boolean }) {
   if (!of.summary.own || versions.length < 2) return null;
   const list = versions.slice(1).map((it, at) => (
     <details key={at} open={isOpen}>
-      <summary>{t('versionChangedBy', { version: it.version!, name: (it.signer ?? it.author).name })}</summary>
+      <summary>
+        {t('versionChangedBy', { version: it.version!, name: (it.signer ?? it.author).name })} <span className="muted">{t('reportedAt', { time: formatMinute(it.time) })}</span>
+      </summary>
       <Differences before={versions[at]!.text} after={it.text} />
     </details>
   )).reverse();

@@ -5,10 +5,10 @@ import { useEffect, useRef, useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { useContacts } from '../../api/sites';
 import { Loaded, Notice } from '../../components/feedback';
-import { ExaminationLine } from '../../components/report';
+import { ExaminationLine, ReportView, sectionsFrom } from '../../components/report';
 import { ReportText } from '../../components/report_text';
 import { formatDate, formatMinute } from '../../format';
-import { useText } from '../../i18n';
+import { type TextKey, useText } from '../../i18n';
 import { useRoute } from '../../route';
 import { useSession } from '../../session/state';
 import { Fetching } from '../consultation/images';
@@ -38,6 +38,7 @@ function ReferralView({ of }: { of: Referral }) {
   const { summary } = of;
   // A slot that was released or missed must not look like an appointment.
   const steps = of.steps.filter(it => !(it.appointment && summary.slot && !summary.appointment));
+  const result = steps.find(step => step.state === 'completed');
   return (
     <>
       <PatientBanner patient={summary.patient} own={summary.person} statements={[]}><Tags of={summary} /></PatientBanner>
@@ -51,12 +52,14 @@ function ReferralView({ of }: { of: Referral }) {
       ))}
       {of.concealed && <Notice type="info" title={t('patientConcealed')} />}
       {of.opt_out_unchecked && <Notice type="warning" title={t('caseOptOutUnchecked')} />}
-      {!of.concealed && <ReferralScreening id={summary.id} performer={summary.to_name} />}
       {!!summary.withdrawn && <Notice type="warning" title={t('referralWithdrawn', { count: summary.withdrawn })} />}
       {(['cancelled', 'declined'].includes(summary.state) || summary.slot === 'unbooked') && <TelephonePatient of={of} />}
+      {result && <Answer of={result} />}
+      <Studies of={of} title="referralNewStudies" studies={of.studies.filter(study => !study.prior)} />
+      {!of.concealed && <ReferralScreening id={summary.id} performer={summary.to_name} />}
       <Booking of={of} />
       <Steps of={of} />
-      {steps.map((it, index) => <Answer key={index} of={it} isReplaced={steps.findIndex(({ state }) => state === it.state) < index} />)}
+      {steps.map((it, index) => it !== result && <Answer key={index} of={it} isReplaced={steps.findIndex(({ state }) => state === it.state) < index} />)}
       <Card size="small" title={term('referralKind', summary.kind)}>
         <div className="stack tight">
           <strong>{summary.by.site_name} → {summary.to_name} · {summary.wanted}</strong>
@@ -66,25 +69,32 @@ function ReferralView({ of }: { of: Referral }) {
           {summary.outgoing && of.consultation && <a href={`#/consultation/${of.consultation}`}>{t('referralCase')}</a>}
         </div>
       </Card>
-      {!!of.studies.length && (
-        <Card size="small" title={t('referralStudies')}>
-          <div className="stack tight">{of.studies.map(it => <StudyRow key={it.holder + it.study_uid} of={of} study={it} />)}</div>
-        </Card>
-      )}
+      <Studies of={of} title="referralStudies" studies={of.studies.filter(study => study.prior)} />
     </>
   );
 }
 
-function Answer({ of, isReplaced }: { of: Schema['ReferralStep']; isReplaced: boolean }) {
+function Answer({ of, isReplaced }: { of: Schema['ReferralStep']; isReplaced?: boolean }) {
   const { t, term } = useText();
+  const isResult = of.state === 'completed';
   return (
     <Card size="small" title={<>{term('referralState', of.state)} {isReplaced && <span className="tag alarm">{t('referralReplaced')}</span>}</>}>
       <div className={isReplaced ? 'stack tight muted' : 'stack tight'}>
-        <p className="written">{of.appointment ? appointmentOf(of.appointment) : of.text}</p>
-        {of.state === 'completed' && !of.text && <p>{t('referralResultLost')}</p>}
-        {of.advice && <><strong>{t('referralAdvice')}</strong><p className="written">{of.advice}</p></>}
+        {isResult ? <ReportView sections={sectionsFrom({ impression: of.text, advice: of.advice })} headings={{ impression: 'referralResult', advice: 'referralAdvice' }} />
+          : <p className="written">{of.appointment ? appointmentOf(of.appointment) : of.text}</p>}
+        {isResult && !of.text && <p>{t('referralResultLost')}</p>}
         <p className="muted">{of.by.name} · {of.by.site_name} · {t('referralAnsweredAt', { time: formatMinute(of.time) })}</p>
       </div>
+    </Card>
+  );
+}
+
+function Studies({ of, title, studies }: { of: Referral; title: TextKey; studies: Study[] }) {
+  const { t } = useText();
+  if (!studies.length) return null;
+  return (
+    <Card size="small" title={t(title)}>
+      <div className="stack tight">{studies.map(study => <StudyRow key={study.holder + study.study_uid} of={of} study={study} />)}</div>
     </Card>
   );
 }
@@ -114,8 +124,8 @@ function StudyRow({ of: { summary: { id, outgoing }, may_fetch }, study }: { of:
       <div className="row">
         <ExaminationLine of={examination}>{studyOf(study)}</ExaminationLine>
         <span className="tag">{t(study.here ? hereLabel : isOpen ? 'referralNotHere' : 'referralAccessEnded')}</span>
-        <Button size="small" type="primary" disabled={!isOpen} onClick={() => (study.here ? view() : setWanted('images'))}>{t('referralImages')}</Button>
-        <Button size="small" disabled={!isOpen} onClick={() => setWanted('reports')}>{t('referralReports')}</Button>
+        <Button size="small" type="primary" disabled={!isOpen} onClick={() => setWanted('reports')}>{t('referralReports')}</Button>
+        <Button size="small" disabled={!isOpen} onClick={() => (study.here ? view() : setWanted('images'))}>{t('referralImages')}</Button>
       </div>
       {wanted === 'images' && <Fetching id={id} study={study} onViewable={view} />}
       {wanted === 'reports' && (
