@@ -1,5 +1,6 @@
 //! What the node's other crates need of this one. It is no part of the public interface, and may change at any time.
 
+pub use crate::booking_list::{BookingListApi, BookingListView, BookingView};
 pub use crate::looks::{AccessReview, LookApi, LookConfirmation, SelfDeclaredAccess, UnusualVolume};
 pub use crate::order_meaning::{OrderMeaningApi, PromptMeaning};
 pub use crate::origins::{NewOrigin, OUTSIDE_ITEM, OriginApi};
@@ -11,7 +12,7 @@ pub use crate::rows::{
 };
 pub use crate::rule_proposals::{ProposedRule, ProposedRules, RuleProposalApi};
 pub use crate::screening_forms::{
-    ConditionAnswers, ConditionSheet, PatientScreeningView, PlannedExamination, ScreeningForm, ScreeningFormsApi,
-    ScreeningListView, ScreeningQuestions, ScreeningSheetView,
+    ConditionAnswers, ConditionSheet, EnteredEgfr, PatientScreeningView, PlannedExamination, ScreeningAlert,
+    ScreeningForm, ScreeningFormsApi, ScreeningListView, ScreeningQuestions, ScreeningSheetView,
 };
 pub use crate::screening_versions::{ScreeningLimit, ScreeningVersion, ScreeningVersions, ScreeningVersionsApi};

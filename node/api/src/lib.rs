@@ -8,6 +8,7 @@ pub mod appointments;
 pub mod archive;
 pub mod audit;
 pub mod backlog;
+mod booking_list;
 pub mod captures;
 pub mod checks;
 pub mod client;

@@ -15,7 +15,7 @@ operations! {
         #[http(Get "/sites", Patients)]
         blocking fn sites() -> Vec<SiteName>;
 
-        /// Find this site's own patients by name, the most recently examined first.
+        /// Find this site's own patients by name or patient ID, the most recently examined first.
         #[http(Post "/patients/search", Patients)]
         async fn search_patients(page: Paging, body: NameSearch) -> Page<LocalPatient>;
 
@@ -69,7 +69,7 @@ pub struct SiteName {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NameSearch {
-    /// Any part of the name, in Chinese characters or Latin letters.
+    /// Any part of the name, in Chinese characters or Latin letters; or a whole patient ID.
     pub name: String,
 }
 
@@ -113,4 +113,6 @@ pub struct HistoryChanges {
     pub revised: Vec<String>,
     /// The history is too long for the stamp, so changes of its older studies are missing.
     pub partial: bool,
+    /// This site has registered a further study of the patient.
+    pub added: bool,
 }

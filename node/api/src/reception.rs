@@ -9,10 +9,9 @@ use crate::operation::operations;
 use crate::states::states;
 
 operations! {
-    /// The registration page.
+    /// The registration page. Over HTTP, the rows of its list have further fields.
     pub trait ReceptionApi {
         /// List this site's registered examinations: those that wait, and then the newest.
-        #[http(Get "/bookings", Consents)]
         async fn list_bookings() -> Bookings;
 
         /// Register a patient and an examination.

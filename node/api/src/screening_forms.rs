@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::laboratory::LabResult;
 use crate::operation::operations;
 use crate::screening::{ContrastRecord, ScreenedPatient, ScreeningAnswers, ScreeningSearch, ScreeningSheet};
 
@@ -17,9 +18,9 @@ operations! {
         #[http(Post "/screenings/patient", Consents)]
         async fn patient_screening(body: ScreenedPatient) -> PatientScreeningView;
 
-        /// The questions to ask while an examination is being booked.
+        /// The questions to ask and the warnings to give while an examination is being booked.
         #[http(Post "/screenings/questions", Consents)]
-        blocking fn screening_questions(body: PlannedExamination) -> ScreeningQuestions;
+        async fn screening_questions(body: PlannedExamination) -> ScreeningQuestions;
 
         /// Read an order's screening.
         #[http(Get "/screenings/{id}", Consents)]
@@ -120,6 +121,27 @@ pub struct ScreeningSheetView {
     /// `plain`, `implied`, or `unknown` if the examination is not understood and is screened as if it used contrast.
     pub contrast: String,
     pub conditions: ConditionSheet,
+    pub alert: ScreeningAlert,
+}
+
+/// The warnings of an examination, with the kidney values that cause one.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ScreeningAlert {
+    /// As in a sheet.
+    pub warnings: Vec<String>,
+    /// Those of them that say that the examination may harm the patient.
+    pub dangers: Vec<String>,
+    /// The newest bad kidney result. Null for a registrar.
+    pub result: Option<LabResult>,
+    pub entered_egfr: Option<EnteredEgfr>,
+}
+
+/// A low eGFR in the answers.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct EnteredEgfr {
+    pub value: u16,
+    /// When the answers were saved.
+    pub time: String,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -150,10 +172,15 @@ pub struct PlannedExamination {
     pub to: Option<String>,
     /// For a referral: `examination` (default), `treatment` or `aftercare`.
     pub kind: Option<String>,
+    /// Whose kidney results and contrast reactions at this site are to warn.
+    pub patient: Option<String>,
+    /// The eGFR that the form states.
+    pub egfr: Option<u16>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct ScreeningQuestions {
     /// Fields of the answers and of their conditions. Empty if screening is off, or the referral cannot carry answers.
     pub questions: Vec<String>,
+    pub alert: ScreeningAlert,
 }

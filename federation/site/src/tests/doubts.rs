@@ -20,6 +20,7 @@ fn answer(world: &World) -> (CheckState, &'static str) {
     let codes = [WARNING, "footnote.remote", "footnote.signed_off"];
     let code = codes.into_iter().find(|code| lines.iter().any(|line| line.has_code(code)));
     assert_eq!(lines.len(), usize::from(code.is_some()), "{lines:?}");
+    assert_eq!(part.newest.is_known(), code != Some(WARNING), "only a warning casts doubt on the newest study");
     (part.state(), code.unwrap_or_default())
 }
 

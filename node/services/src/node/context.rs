@@ -64,6 +64,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::backlog::BacklogApi>::operations(),
         <Operations as api::policy::PolicyApi>::operations(),
         <Operations as api::reception::ReceptionApi>::operations(),
+        <Operations as api::internal::BookingListApi>::operations(),
         <Operations as api::screening::ScreeningApi>::operations(),
         <Operations as api::internal::ScreeningFormsApi>::operations(),
         <Operations as api::internal::ScreeningVersionsApi>::operations(),

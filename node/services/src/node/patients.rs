@@ -34,13 +34,14 @@ impl PatientApi for Context {
     }
 
     async fn search_patients(&self, paging: Paging, search: NameSearch) -> Result<Page<LocalPatient>> {
-        let mut query = Query::default();
-        query.add_condition("PatientName", &name_pattern(&search.name)?, false)?;
-        query.set_limit(STUDIES_MAX);
-        let (found, _) = query::studies(&self.access, query, &RequestContext::default()).await?;
-        let (site, is_truncated) = (self.node.site.clone(), !found.warnings.is_empty());
-        let caller = self.caller.clone();
-        let patients = spawn_blocking(move || patients_of(&site, &caller, found.matches)).await??;
+        let pattern = name_pattern(&search.name)?;
+        if let Some(patient_id) = as_patient_id(&search.name) {
+            let (patients, is_truncated) = self.patients_with("PatientID", patient_id).await?;
+            if !patients.is_empty() {
+                return Ok(paging.page(patients, is_truncated));
+            }
+        }
+        let (patients, is_truncated) = self.patients_with("PatientName", &pattern).await?;
         Ok(paging.page(patients, is_truncated))
     }
 
@@ -52,6 +53,21 @@ impl PatientApi for Context {
         let context = self.clone().acting_in(request.encounter.as_deref(), &request.patient).await?;
         let call = HistoryCall { id: request.patient, user: context.caller.user };
         context.operations.stamped_history(call, crate::operations::Doubts::Weighed).await
+    }
+}
+
+impl Context {
+    /// This site's patients whose studies have an attribute's value, and whether there may be more.
+    async fn patients_with(&self, attribute: &str, value: &str) -> Result<(Vec<LocalPatient>, bool)> {
+        let mut query = Query::default();
+        query.add_condition(attribute, value, false)?;
+        query.set_limit(STUDIES_MAX);
+        let (found, _) = query::studies(&self.access, query, &RequestContext::default()).await?;
+        let is_truncated = !found.warnings.is_empty();
+        let site = self.node.site.clone();
+        let caller = self.caller.clone();
+        let patients = spawn_blocking(move || patients_of(&site, &caller, found.matches)).await??;
+        Ok((patients, is_truncated))
     }
 }
 
@@ -68,8 +84,15 @@ impl HistoryWatchApi for Context {
             }
         }
         changes.partial = tessera_site::features::history::History::is_partly_watched(&body.stamp);
+        changes.added = tessera_site::internal::has_new_own_study(&self.site().history, &self.caller, &body.stamp)?;
         Ok(changes)
     }
+}
+
+/// The text, if it may be a patient ID. A wildcard would list strangers, so it is never part of one.
+fn as_patient_id(typed: &str) -> Option<&str> {
+    let has_digit = typed.contains(|letter: char| letter.is_ascii_digit());
+    (has_digit && !typed.contains(['*', '?', '\\'])).then_some(typed.trim())
 }
 
 /// A DICOM pattern that matches however a device has divided the name into parts. The search ignores separators, and
@@ -116,6 +139,13 @@ fn patients_of(site: &Site, caller: &Caller, studies: Vec<StudyMatch>) -> Result
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_whole_number_is_searched_as_a_patient_id() {
+        for (typed, expected) in [(" DJ0042 ", Some("DJ0042")), ("张三", None), ("1*", None), ("1\\2", None)] {
+            assert_eq!(as_patient_id(typed), expected, "{typed}");
+        }
+    }
 
     #[test]
     fn a_name_matches_however_it_is_divided() {

@@ -67,7 +67,7 @@ impl Operations {
         results.into_iter().map(|it| self.lab_result(it)).collect()
     }
 
-    fn lab_result(&self, it: service::LabResult) -> LabResult {
+    pub(super) fn lab_result(&self, it: service::LabResult) -> LabResult {
         let [year, month, day, hour, minute] =
             [0..4, 4..6, 6..8, 8..10, 10..12].map(|range| it.observed.get(range).unwrap_or_default());
         LabResult {

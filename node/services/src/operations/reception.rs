@@ -1,10 +1,12 @@
 //! The registration page, and the site's telephone number.
 
 use tessera_api::Result;
+use tessera_api::internal::{BookingListApi, BookingListView, BookingView};
 use tessera_api::reception::{Booking, Bookings, NewBooking, ReceptionApi, Referral, SitePhone};
 use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_site::features::orders::{self as site, Contacts, StatedPatient};
+use tessera_site::internal::{awaits_first_check, order_alerts};
 
 use super::policy::site_named;
 use super::{Operations, parse_field};
@@ -54,17 +56,34 @@ fn shown(
     }
 }
 
+impl BookingListApi for Operations {
+    async fn list_bookings(&self) -> Result<BookingListView> {
+        let (bookings, truncated) = self.answer(self.site.feeds.reception.list(&self.caller()).await)?;
+        let this = self.clone();
+        let items = spawn_blocking(move || this.booking_views(bookings)).await?;
+        Ok(BookingListView { items: self.answer(items)?, truncated })
+    }
+}
+
+impl Operations {
+    fn booking_views(&self, bookings: Vec<site::Booking>) -> tessera_site::Result<Vec<BookingView>> {
+        let orders = Vec::from_iter(bookings.iter().map(|booking| booking.order.clone()));
+        let alerts = order_alerts(&self.site.screening(), &self.caller(), &orders)?;
+        let mut views = Vec::new();
+        for (booking, alert) in bookings.into_iter().zip(alerts) {
+            let is_reported = self.site.exchange.consultations.are_reported(&booking.studies)?;
+            let is_checking = awaits_first_check(&booking.order);
+            let booking = Booking { is_reported, ..shown(booking) };
+            views.push(BookingView { booking, alert: self.alert_shown(alert), is_checking });
+        }
+        Ok(views)
+    }
+}
+
 impl ReceptionApi for Operations {
     async fn list_bookings(&self) -> Result<Bookings> {
-        let (items, truncated) = self.answer(self.site.feeds.reception.list(&self.caller()).await)?;
-        let cases = self.site.exchange.consultations.clone();
-        let listed = move |it: site::Booking| {
-            let is_reported = cases.are_reported(&it.studies);
-            is_reported.map(|is_reported| Booking { is_reported, ..shown(it) })
-        };
-        let read = move || items.into_iter().map(listed).collect::<tessera_site::Result<Vec<_>>>();
-        let items = spawn_blocking(read).await?;
-        Ok(Bookings { items: self.answer(items)?, truncated })
+        let list = BookingListApi::list_bookings(self).await?;
+        Ok(Bookings { items: list.items.into_iter().map(|view| view.booking).collect(), truncated: list.truncated })
     }
 
     async fn add_booking(&self, body: NewBooking) -> Result<Booking> {

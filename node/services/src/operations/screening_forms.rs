@@ -2,18 +2,19 @@
 
 use tessera_api::Result;
 use tessera_api::internal::{
-    ConditionAnswers, ConditionSheet, PatientScreeningView, PlannedExamination, ScreeningForm, ScreeningFormsApi,
-    ScreeningListView, ScreeningQuestions, ScreeningSheetView,
+    ConditionAnswers, ConditionSheet, EnteredEgfr, PatientScreeningView, PlannedExamination, ScreeningAlert,
+    ScreeningForm, ScreeningFormsApi, ScreeningListView, ScreeningQuestions, ScreeningSheetView,
 };
 use tessera_api::screening::{ScreenedPatient, ScreeningSearch};
+use tessera_base::time::rfc3339;
 use tessera_clinical::internal::{CONDITIONS, Conditions, Reply};
 use tessera_clinical::precautions::{Answers, Question};
 use tessera_policy::Demographics;
 use tessera_site::features::orders::Answered;
 use tessera_site::features::screening::Sheet;
 use tessera_site::internal::{
-    NewAnswers, Planned, PlannedReferral, booking_questions, conditions_of, contrast_of, save_order_answers,
-    save_referral_answers,
+    Alert, NewAnswers, Planned, PlannedReferral, booking_alert, booking_questions, conditions_of, contrast_of,
+    save_order_answers, save_referral_answers,
 };
 
 use super::screening::order_id;
@@ -91,7 +92,7 @@ impl ScreeningFormsApi for Operations {
         })
     }
 
-    fn screening_questions(&self, body: PlannedExamination) -> Result<ScreeningQuestions> {
+    async fn screening_questions(&self, body: PlannedExamination) -> Result<ScreeningQuestions> {
         let kind = parse_field("kind", body.kind.as_deref().unwrap_or("examination"))?;
         let to = body.to.map(|site| parse_field("to", &site)).transpose()?;
         let planned = Planned {
@@ -99,8 +100,15 @@ impl ScreeningFormsApi for Operations {
             patient: Demographics::read("", &body.sex, &body.birth_date),
             referral: to.map(|to| PlannedReferral { to, kind }),
         };
-        let questions = self.answer(booking_questions(&self.site.screening(), &self.caller(), &planned))?;
-        Ok(ScreeningQuestions { questions: questions.iter().map(ToString::to_string).collect() })
+        // A number that is mistyped names nobody, and the form refuses it when it is sent.
+        let patient = body.patient.and_then(|typed| self.screened(&typed).ok());
+        let screening = self.site.screening();
+        let questions = self.answer(booking_questions(&screening, &self.caller(), &planned))?;
+        let alert = self.answer(booking_alert(&screening, &self.caller(), planned, patient, body.egfr).await)?;
+        Ok(ScreeningQuestions {
+            questions: questions.iter().map(ToString::to_string).collect(),
+            alert: self.alert_shown(alert),
+        })
     }
 
     async fn order_screening(&self, id: String) -> Result<ScreeningSheetView> {
@@ -138,6 +146,16 @@ impl Operations {
             gaps: condition_fields(&sheet.gaps),
         };
         let contrast = contrast_of(&sheet).to_string();
-        ScreeningSheetView { sheet: self.screening_sheet(sheet), contrast, conditions }
+        let alert = self.alert_shown(Alert::of(&sheet));
+        ScreeningSheetView { sheet: self.screening_sheet(sheet), contrast, conditions, alert }
+    }
+
+    pub(super) fn alert_shown(&self, alert: Alert) -> ScreeningAlert {
+        ScreeningAlert {
+            warnings: alert.warnings.iter().map(ToString::to_string).collect(),
+            dangers: alert.dangers().iter().map(ToString::to_string).collect(),
+            result: alert.result.map(|result| self.lab_result(result)),
+            entered_egfr: alert.entered_egfr.map(|(value, saved)| EnteredEgfr { value, time: rfc3339(saved.0) }),
+        }
     }
 }

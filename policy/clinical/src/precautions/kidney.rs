@@ -7,7 +7,7 @@ use super::laboratory::{Bound, Flag, Test, Value};
 use super::words::folded;
 
 /// In mL/min/1.73 m². It asks for a doctor's review, and is no contraindication.
-pub(super) const EGFR_LOW: f64 = 45.0;
+const EGFR_LOW: f64 = 45.0;
 const EGFR_PLAUSIBLE_MAX: f64 = 300.0;
 /// In µmol/L. It is 1.5 mg/dL, and above the reference range of every adult.
 const CREATININE_HIGH: f64 = 132.6;
@@ -82,6 +82,22 @@ impl Kidney {
         let earlier_bad = earlier.iter().find(is_bad);
         let shown = newest_day.iter().chain(earlier_bad).map(|result| result.index).collect();
         (Self { newest: Some(newest), was_impaired: earlier_bad.is_some() }, shown)
+    }
+
+    /// The index of the result that a warning quotes: of the newest day with a bad one, and a filtration rate if it can be.
+    pub fn quoted(results: &[KidneyResult<'_>], patient: &Facts) -> Option<usize> {
+        let bad = results.iter().enumerate().filter(|(_, result)| result.reading(patient) == Some(Reading::Impaired));
+        let quoted = bad.max_by_key(|(_, result)| {
+            let test = Test::named(result.name, result.unit);
+            let day = result.observed.get(..8);
+            (day, matches!(test, Test::Filtration), matches!(test, Test::Creatinine), result.observed)
+        });
+        quoted.map(|(index, _)| index)
+    }
+
+    /// Whether an eGFR that was typed into the answers warns.
+    pub fn is_low(egfr: u16) -> bool {
+        f64::from(egfr) < EGFR_LOW
     }
 
     pub(super) fn is_known(self) -> bool {
@@ -262,6 +278,24 @@ mod tests {
             [(man(40), Adequate), (old_woman, Impaired), (man(4), Unreadable), (Facts::default(), Impaired)]
         {
             assert_eq!(result("肌酐|115|μmol/L").reading(&patient), Some(expected));
+        }
+    }
+
+    #[test]
+    fn a_warning_quotes_the_newest_bad_result() {
+        const GOOD: &str = "肌酐|80|µmol/L|||20260322080000";
+        const CREATININE: &str = "肌酐|240|µmol/L|||20260321090000";
+        const EGFR: &str = "eGFR|25||||20260321080000";
+        const OLD_EGFR: &str = "eGFR|12||||20260101080000";
+        let table: [(&[&str], Option<usize>); 4] = [
+            (&[GOOD], None),
+            (&[GOOD, OLD_EGFR], Some(1)),
+            (&[CREATININE, EGFR], Some(1)),
+            (&[CREATININE, OLD_EGFR], Some(0)),
+        ];
+        for (lines, expected) in table {
+            let results = Vec::from_iter(lines.iter().map(|line| result(line)));
+            assert_eq!(Kidney::quoted(&results, &man(50)), expected, "{lines:?}");
         }
     }
 

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use strum::{Display, EnumString};
 
-use self::kidney::{EGFR_LOW, Kidney, KidneyResult, Reading};
+use self::kidney::{Kidney, KidneyResult, Reading};
 
 const CHILDBEARING_YEARS: std::ops::RangeInclusive<i32> = 10..=55;
 const FRESH_DAYS: u64 = 7;
@@ -181,7 +181,7 @@ impl Facts {
         let risks = |it: &Answers| [it.infection, it.pregnancy, it.implants, it.reaction];
         let is_denied =
             |it: &Answers| risks(it).into_iter().zip(risks(answers)).any(|it| it == (Some(true), Some(false)));
-        let has_low_egfr = any(|it| it.egfr.is_some_and(|egfr| f64::from(egfr) < EGFR_LOW));
+        let has_low_egfr = any(|it| it.egfr.is_some_and(Kidney::is_low));
         let is_impaired = has_low_egfr || kidney.is_impaired();
         let all = [
             (Warning::Reaction, self.has_recorded_reaction || any(|it| it.reaction == Some(true))),

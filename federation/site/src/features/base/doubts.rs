@@ -35,22 +35,30 @@ pub struct Enquiry<'a> {
     pub has_other_doubt: bool,
 }
 
+/// Returns a test for the sites that are in another county and do not know the patient.
+pub(crate) fn remote_sites<'a>(
+    completeness: &Completeness,
+    enquiry: &'a Enquiry<'a>,
+) -> Result<impl Fn(&SiteId) -> bool + use<'a>> {
+    let directory = completeness.ledger.directory()?;
+    Ok(move |site: &SiteId| {
+        let county_of = |site: &SiteId| {
+            let entry = directory.get(site).filter(|entry| !entry.county.is_empty())?;
+            Some((&entry.city, &entry.county))
+        };
+        // A site whose county is unknown may be next door.
+        let counties = county_of(site).zip(county_of(enquiry.asker));
+        counties.is_some_and(|(other, own)| other != own) && !enquiry.holders.contains(site)
+    })
+}
+
 /// The lines about the `incomplete` sites and about those that have signed off.
 pub fn doubt_lines(
     completeness: &Completeness,
     incomplete: &[IncompleteSite],
     enquiry: &Enquiry<'_>,
 ) -> Result<Vec<Message>> {
-    let directory = completeness.ledger.directory()?;
-    let county_of = |site: &SiteId| {
-        let entry = directory.get(site).filter(|entry| !entry.county.is_empty())?;
-        Some((&entry.city, &entry.county))
-    };
-    // A site whose county is unknown may be next door.
-    let is_remote = |site: &SiteId| {
-        let counties = county_of(site).zip(county_of(enquiry.asker));
-        counties.is_some_and(|(other, own)| other != own) && !enquiry.holders.contains(site)
-    };
+    let is_remote = remote_sites(completeness, enquiry)?;
     let mut nearest_first = incomplete.to_vec();
     nearest_first.sort_by_key(|site| is_remote(&site.site));
     let mut lines = Vec::new();

@@ -10,7 +10,7 @@ use crate::features::consultation::referrals::wire::Kind as ReferralKind;
 use crate::features::laboratory::{Kind, LabResult, Reported, Status};
 use crate::features::orders::OrderDetails;
 use crate::features::screening::Sheet;
-use crate::internal::{Planned, PlannedReferral, booking_questions, contrast_of};
+use crate::internal::{Alert, Planned, PlannedReferral, booking_alert, booking_questions, contrast_of};
 use crate::tests::harness::site_id;
 
 const EIGHTY_DAYS_AGO: &str = "20260309080000";
@@ -49,6 +49,45 @@ fn todays_unflagged_creatinine_warns_beside_an_older_good_or_typed_egfr() {
     let after = ok(node.screening().of_order(&nurse, before.id));
     assert_eq!(after.warnings, [Warning::Kidney]);
     assert_eq!(shown_values(&after), ["640"]);
+}
+
+#[test]
+fn a_list_begins_with_a_danger_and_quotes_its_value_to_clinicians() {
+    let world = World::with_study();
+    let node = &world[B];
+    send(node, ["eGFR", "25", "", TODAY]);
+    for (number, patient) in ["B6", "B7", "B8"].into_iter().enumerate() {
+        order(node, person(patient), &format!("P{number}"));
+    }
+    for (role, expected) in [(Role::Technologist, Some("25")), (Role::Registrar, None)] {
+        let (sheets, _) = ok(node.screening().list(&node.signed_in("user", role), "胸部"));
+        let alert = Alert::of(&sheets[0]);
+        assert_eq!(alert.dangers(), [Warning::Kidney]);
+        assert_eq!(alert.result.as_ref().map(|result| result.value.as_str()), expected);
+    }
+}
+
+#[test]
+fn a_booking_form_warns_before_the_order_exists() {
+    let world = World::with_study();
+    let node = &world[B];
+    ok(node.screening().set_enabled(&node.caller(), None, true));
+    send(node, ["eGFR", "25", "", TODAY]);
+    let known = order(node, person("B7"), "P1").patient;
+    let table = [
+        (Role::Nurse, "CT-CHEST-C", Some(&known), None, true, Some("25")),
+        (Role::Registrar, "CT-CHEST-C", Some(&known), None, true, None),
+        (Role::Nurse, "CT-CHEST", Some(&known), None, false, None),
+        (Role::Nurse, "CT-CHEST-C", None, None, false, None),
+        (Role::Nurse, "CT-CHEST-C", None, Some(30), true, None),
+    ];
+    for (row, (role, examination, patient, egfr, warns, value)) in table.into_iter().enumerate() {
+        let planned = Planned { examination: examination.into(), patient: Demographics::default(), referral: None };
+        let alert =
+            ok(booking_alert(&node.screening(), &node.signed_in("user", role), planned, patient.cloned(), egfr));
+        assert_eq!(alert.warnings.contains(&Warning::Kidney), warns, "row {row}");
+        assert_eq!(alert.result.as_ref().map(|result| result.value.as_str()), value, "row {row}");
+    }
 }
 
 #[test]

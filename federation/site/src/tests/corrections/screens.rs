@@ -67,6 +67,26 @@ fn an_open_history_learns_of_a_move_without_a_lookup() {
 }
 
 #[test]
+fn an_open_history_learns_when_its_own_site_registers_a_study() {
+    use crate::tests::harness::{World, examined, patient};
+
+    let world = World::with_study();
+    let patient = patient(1).reveal_command_form();
+    let stamp_at = |at: usize| ok(world[at].history.stamped(&world[at].caller(), &patient)).1;
+    let has_new = |at: usize, stamp: &str| {
+        crate::internal::has_new_own_study(&world[at].history, &world[at].caller(), stamp).unwrap()
+    };
+    let before_arrival = stamp_at(A);
+    let elsewhere = stamp_at(B);
+    world[A].store_quiet(examined(EXAMINED, 1, "胸部CT平扫"));
+    let before_registration = stamp_at(A);
+    assert!(!has_new(A, &before_arrival));
+    world.publish(A);
+    assert!(has_new(A, &before_arrival) && has_new(A, &before_registration));
+    assert!(!has_new(A, &stamp_at(A)) && !has_new(B, &elsewhere));
+}
+
+#[test]
 fn a_revocation_outdates_the_reports_that_came_ahead_of_the_images() {
     let scene = Scene::new();
     scene.merge();

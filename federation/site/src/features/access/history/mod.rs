@@ -10,7 +10,7 @@ mod newer;
 pub(crate) mod prompt;
 pub(crate) mod recognitions;
 mod studies;
-mod watch;
+pub(crate) mod watch;
 
 pub use studies::{History, HistoryEntry, LinkPath, PatientHistory};
 

@@ -307,12 +307,18 @@ impl History {
         Ok(())
     }
 
+    /// The person's identifiers, and those that this node's crosswalk pairs with them.
+    pub(super) fn linked_identifiers(&self, person: &Person) -> Result<BTreeSet<Identifier>> {
+        let mut linked: BTreeSet<Identifier> = person.identifiers.iter().cloned().collect();
+        for identifier in &person.identifiers {
+            linked.extend(self.identities.supported_pairs(identifier)?);
+        }
+        Ok(linked)
+    }
+
     /// Counts the person's studies in this archive that are not in the ledger yet.
     fn unregistered(&self, caller: &Caller, person: &Person, listed: &[HistoryEntry]) -> Result<Option<Gap>> {
-        let mut locals: BTreeSet<Identifier> = person.identifiers.iter().cloned().collect();
-        for identifier in &person.identifiers {
-            locals.extend(self.identities.supported_pairs(identifier)?);
-        }
+        let locals = self.linked_identifiers(person)?;
         let own =
             listed.iter().filter(|entry| self.config.is_own(&entry.site)).filter_map(|entry| entry.study.as_ref());
         let (own, mut count): (BTreeSet<&str>, _) = (own.map(|study| study.study_uid.as_str()).collect(), 0);

@@ -7,10 +7,11 @@ use serde::{Deserialize, Serialize};
 use tessera_consensus::wire::{DecodeError, encode};
 use tessera_federation::RecordId;
 use tessera_federation::wire::Format;
+use tessera_policy::Identifier;
 
 use super::{History, HistoryEntry};
 use crate::catalogue::{self, copies::Closed};
-use crate::features::persons::Person;
+use crate::features::persons::{IDENTIFIERS_MAX, Person};
 use crate::features::validity::{Ground, Viewer};
 use crate::{Caller, Result};
 
@@ -19,9 +20,17 @@ const LISTED_BYTES_MAX: usize = 45_000;
 
 type Listed = (RecordId, Vec<Ground>);
 
+/// What the caller's own site had registered of the patient. New studies of other sites are found only by a lookup.
+#[derive(Serialize, Deserialize)]
+struct OwnStudies {
+    patient_ids: Vec<Identifier>,
+    count: usize,
+}
+
 #[derive(Serialize, Deserialize)]
 struct Stamp {
     listed: Vec<Listed>,
+    own: OwnStudies,
     is_partial: bool,
     mac: u64,
 }
@@ -42,7 +51,8 @@ fn read(stamp: &str) -> Option<Stamp> {
 impl History {
     pub(super) fn stamp(&self, caller: &Caller, person: &Person, studies: &[HistoryEntry]) -> Result<String> {
         let (current, mut listed) = (person.found.current(), Vec::<Listed>::new());
-        let mut bytes = 0;
+        let own = self.own_studies(caller, person)?;
+        let mut bytes = encode(&own).len();
         for entry in studies.iter().rev() {
             let mut grounds = self.links_to(person, entry);
             if let Some(shown) = entry.study.as_ref().filter(|_| entry.is_own && !entry.collides)
@@ -59,7 +69,28 @@ impl History {
             listed.push((entry.record, grounds));
         }
         let is_partial = listed.len() < studies.len();
-        Ok(BASE64URL_NOPAD.encode(&encode(&Stamp { mac: self.mac(caller, &listed), is_partial, listed })))
+        let mac = self.mac(caller, &listed, &own);
+        Ok(BASE64URL_NOPAD.encode(&encode(&Stamp { listed, own, is_partial, mac })))
+    }
+
+    fn own_studies(&self, caller: &Caller, person: &Person) -> Result<OwnStudies> {
+        let mut linked = self.linked_identifiers(person)?;
+        linked.retain(|identifier| !identifier.kind().is_person_wide() && identifier.defect().is_none());
+        let patient_ids = Vec::from_iter(linked.into_iter().take(IDENTIFIERS_MAX));
+        Ok(OwnStudies { count: self.count_registered(caller, &patient_ids)?, patient_ids })
+    }
+
+    fn count_registered(&self, caller: &Caller, patient_ids: &[Identifier]) -> Result<usize> {
+        let mut count = 0;
+        for patient in patient_ids {
+            for study in self.identities.studies_of(patient)? {
+                let is_own = caller.may_see(&study.site) && study.fetched_from.is_none();
+                if is_own && !self.registrations.is_awaited(&study.description.study)? {
+                    count += 1;
+                }
+            }
+        }
+        Ok(count)
     }
 
     /// A crosswalk row names its identifiers, so this node's links in the ledger stand for it.
@@ -79,8 +110,12 @@ impl History {
         grounds
     }
 
-    fn mac(&self, caller: &Caller, listed: &[Listed]) -> u64 {
-        self.copies.store.vault().name_hash(&encode(&("history", &caller.site, listed)))
+    fn mac(&self, caller: &Caller, listed: &[Listed], own: &OwnStudies) -> u64 {
+        self.copies.store.vault().name_hash(&encode(&("history", &caller.site, listed, own)))
+    }
+
+    fn verified(&self, caller: &Caller, stamp: &str) -> Option<Stamp> {
+        read(stamp).filter(|stamp| stamp.mac == self.mac(caller, &stamp.listed, &stamp.own))
     }
 
     /// Whether the history had more studies than its stamp covers.
@@ -90,7 +125,7 @@ impl History {
 
     /// The listed records that have changed, and how. `None` if the stamp was not made for this site. It may block.
     pub fn changes_since(&self, caller: &Caller, stamp: &str) -> Result<Option<Vec<(RecordId, Closed)>>> {
-        let Some(stamp) = read(stamp).filter(|it| it.mac == self.mac(caller, &it.listed)) else { return Ok(None) };
+        let Some(stamp) = self.verified(caller, stamp) else { return Ok(None) };
         let mut changes = Vec::new();
         for (record, grounds) in stamp.listed {
             let Some(mut why) = self.copies.validity.check(Viewer::Node, &grounds)? else { continue };
@@ -105,4 +140,10 @@ impl History {
         }
         Ok(Some(changes))
     }
+}
+
+/// Whether the caller's site has registered a further study of the patient since the stamp was made. It may block.
+pub fn has_new_own_study(history: &History, caller: &Caller, stamp: &str) -> Result<bool> {
+    let Some(Stamp { own, .. }) = history.verified(caller, stamp) else { return Ok(false) };
+    Ok(history.count_registered(caller, &own.patient_ids)? > own.count)
 }

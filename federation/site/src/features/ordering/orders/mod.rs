@@ -18,7 +18,7 @@ mod contacts;
 mod false_dates;
 mod follow_up;
 mod grounds;
-mod order;
+pub(crate) mod order;
 mod overtaken;
 mod patients;
 mod plan;

@@ -158,7 +158,16 @@ pub struct Order {
     pub prefetched: Vec<String>,
 }
 
+/// Whether the first attempt to check an order for recognisable studies is still to come.
+pub fn awaits_first_check(order: &Order) -> bool {
+    order.state == OrderState::Scheduled && order.step == Step::Check && order.attempts == 0
+}
+
 impl Order {
+    pub(crate) fn id(&self) -> OrderId {
+        self.id
+    }
+
     /// Whether it only records a cancellation, completion or change, for procedures whose messages are late.
     pub(super) fn is_tombstone(&self) -> bool {
         self.study_uid.is_empty()

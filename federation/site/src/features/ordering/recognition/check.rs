@@ -203,6 +203,13 @@ pub fn lines_about_sites(checks: &OrderChecks, caller: &Caller, part: &CheckedPa
     doubt_lines(&checks.completeness, &part.backlogs.relevant, &enquiry)
 }
 
+/// The sites with a study of the patient that the asker may know of.
+pub(super) fn known_holders(view: &SiteView, person: &Person) -> Vec<SiteId> {
+    let records = person.found.current().into_iter().map(|found| &found.details);
+    let known = records.filter(|record| view.extent(Audience::Enquirer, record) != Extent::Nothing);
+    known.map(|record| record.site.clone()).collect()
+}
+
 fn checked_text(order: &str) -> Result<&str> {
     let fits = (1..=ORDER_CHARS_MAX).contains(&order.trim().chars().count());
     if fits { Ok(order.trim()) } else { Err(RecognitionError::InvalidItem.into()) }
@@ -367,7 +374,8 @@ impl OrderChecks {
             let (site, mapped_to) = (caller.site.clone(), self.input.person_wide(&patient)?);
             let judge = move || {
                 let view = this.view_from(&site, &person)?;
-                let newest = this.newest(&view, &person, &Vec::from_iter(items.iter().map(|it| it.code.clone())))?;
+                let codes = Vec::from_iter(items.iter().map(|item| item.code.clone()));
+                let newest = this.newest(&site, &view, &person, &codes)?;
                 let describe = |found: &FoundStudy, shown: &StudyShown| this.prior_study(found, shown);
                 let site = OrderingSite::now(&this.policy, &site)?;
                 let today = this.standards.today()?;
@@ -379,9 +387,7 @@ impl OrderChecks {
         };
         let gap = match self.runtime.timeout(wait, look_up).await {
             Some(Ok((person, view, Judged { candidates, needs_choice }, newest))) => {
-                let known = person.found.current().into_iter().map(|found| &found.details);
-                let known = known.filter(|record| view.extent(Audience::Enquirer, record) != Extent::Nothing);
-                part.backlogs.holders = known.map(|record| record.site.clone()).collect();
+                part.backlogs.holders = known_holders(&view, &person);
                 (part.withdrawn, part.newest) = (self.with_withdrawn_report(&person, &candidates)?, newest);
                 (check.gaps, check.candidates) = (self.gaps(&view, &person)?, candidates);
                 let Some(item) = ordered.filter(|_| !needs_choice) else {

@@ -7,9 +7,12 @@ use std::time::Duration;
 
 use tessera_clinical::Day;
 use tessera_clinical::priors::{Coverage, share_modality};
+use tessera_consensus::SiteId;
 use tessera_federation::history::FoundStudy;
 
+use super::check::known_holders;
 use super::{OrderChecks, PriorStudy, Prompt};
+use crate::features::doubts::{Enquiry, remote_sites};
 use crate::features::history::Person;
 use crate::features::visibility::{Audience, SiteView};
 use crate::{Caller, Result};
@@ -35,6 +38,7 @@ impl NewestStudy {
     }
 
     /// Whether a fresh replica was searched under all of the patient's identifiers, and no backlog may be newer.
+    /// A site in another county that does not know the patient does not count.
     pub fn is_known(&self) -> bool {
         self.is_known
     }
@@ -65,13 +69,20 @@ impl OrderChecks {
             self.book.published.restore(&person.found.studies).await?;
             let (this, ordered) = (self.clone(), [prompt.item.code.clone()]);
             let view = self.view_from(&caller.site, &person)?;
-            self.runtime.offload(move || this.newest(&view, &person, &ordered)).await
+            let asker = caller.site.clone();
+            self.runtime.offload(move || this.newest(&asker, &view, &person, &ordered)).await
         };
         self.runtime.timeout(LOOKUP_WAIT, look_up).await.and_then(Result::ok).unwrap_or_default()
     }
 
     /// Among the open studies of any site, modality and quality that show the region of these items.
-    pub(super) fn newest(&self, view: &SiteView, person: &Person, ordered: &[String]) -> Result<NewestStudy> {
+    pub(super) fn newest(
+        &self,
+        asker: &SiteId,
+        view: &SiteView,
+        person: &Person,
+        ordered: &[String],
+    ) -> Result<NewestStudy> {
         let (catalogue, tomorrow) = (self.standards.catalogue()?, self.standards.today()?.plus(1));
         let (region, mut newest) = (Coverage::of(&catalogue.value, ordered, "", ""), None::<PriorStudy>);
         let (mut possible, mut repeated, mut of_region) = (None::<Day>, None::<Day>, Vec::<PriorStudy>::new());
@@ -99,7 +110,11 @@ impl OrderChecks {
             }
         }
         let next_day = newest.as_ref().and_then(|it| it.date).map(|day| day.plus(1));
-        let is_complete = self.completeness.incomplete_sites()?.iter().all(|it| it.complete_from <= next_day);
+        let holders = known_holders(view, person);
+        let enquiry = Enquiry { asker, holders: holders.iter().collect(), has_other_doubt: false };
+        let is_remote = remote_sites(&self.completeness, &enquiry)?;
+        let incomplete = self.completeness.incomplete_sites()?;
+        let is_complete = incomplete.iter().all(|other| other.complete_from <= next_day || is_remote(&other.site));
         Ok(NewestStudy {
             study: newest,
             is_known: is_complete && !person.is_partial() && self.is_fresh(),

@@ -2,6 +2,7 @@
 //!
 //! Warnings are derived at each use, and block nothing. A recorded reaction warns even where screening is turned off.
 
+pub(crate) mod alert;
 pub(crate) mod booking;
 mod request;
 pub(crate) mod saving;
@@ -11,11 +12,13 @@ pub(crate) mod versions;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use tessera_clinical::consultation::Urgency;
 use tessera_clinical::precautions::{Answers, Dose};
 use tessera_consensus::SiteId;
 use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
+use self::alert::is_endangered;
 use self::saving::{save_order_answers, save_referral_answers};
 pub use self::sheet::Sheet;
 use crate::features::audit::{Action, Concerning};
@@ -29,6 +32,8 @@ use crate::store::{Store, tables};
 use crate::{Caller, Result};
 
 const LISTED_MAX: usize = 100;
+/// So many orders are judged for a list, so that a danger is not cut off on a busy day.
+const JUDGED_MAX: usize = 1_000;
 const AUDIT_DETAIL: &str = "screening before an examination";
 
 tables! {
@@ -109,7 +114,8 @@ impl Screening {
         self.orders.runtime.offload(read).await
     }
 
-    /// Today's orders, or those of any day that match a text; those that wait first. Also whether there are more.
+    /// Today's orders, or those of any day that match a text; those that wait first, and of them the emergencies and
+    /// then those with a danger. Also whether there are more.
     pub async fn list(&self, caller: &Caller, text: &str) -> Result<(Vec<Sheet>, bool)> {
         let (orders, site, typed) = (self.orders.clone(), caller.site.clone(), folded(text.trim()));
         let today = orders.standards.today()?.compact();
@@ -131,8 +137,27 @@ impl Screening {
         };
         let mut all = self.orders.runtime.offload(find).await;
         let has_more = all.len() > LISTED_MAX;
-        all.truncate(LISTED_MAX);
-        Ok((self.sheets(caller, all).await?, has_more))
+        let waiting = all.iter().take_while(|(_, order)| order.state == OrderState::Scheduled).count();
+        all.truncate(waiting.clamp(LISTED_MAX, JUDGED_MAX));
+        let this = self.clone();
+        let user = caller.clone();
+        let sheets = self.orders.runtime.offload(move || this.ranked_sheets(&user, &all)).await?;
+        self.audit(caller, sheets.iter().map(|sheet| sheet.patient.clone()).collect()).await?;
+        Ok((sheets, has_more))
+    }
+
+    fn ranked_sheets(&self, caller: &Caller, orders: &[(OrderId, Arc<Order>)]) -> Result<Vec<Sheet>> {
+        let today = self.orders.standards.today()?.compact();
+        let mut sheets = Vec::new();
+        for (id, order) in orders {
+            sheets.push(self.order_sheet(caller, *id, order)?);
+        }
+        sheets.sort_by_key(|sheet| {
+            let is_waiting = matches!(sheet.order, Some((_, OrderState::Scheduled)));
+            (!is_waiting, sheet.date != today, sheet.urgency != Urgency::Emergency, !is_endangered(sheet))
+        });
+        sheets.truncate(LISTED_MAX);
+        Ok(sheets)
     }
 
     /// A patient's orders that wait, if the site screens.

@@ -27,6 +27,8 @@ pub(super) struct Request<'a> {
 pub(super) struct KidneyFunction {
     pub kidney: Kidney,
     pub results: Vec<LabResult>,
+    /// The one that a warning quotes.
+    pub quoted: Option<LabResult>,
 }
 
 fn as_sent(result: &LabResult) -> KidneyResult<'_> {
@@ -87,7 +89,10 @@ impl Screening {
             return Ok(KidneyFunction::default());
         }
         let all = self.laboratory.kidney_results(site, patient)?;
-        let (kidney, shown) = Kidney::judge(&Vec::from_iter(all.iter().map(as_sent)), facts);
-        Ok(KidneyFunction { kidney, results: shown.into_iter().map(|index| all[index].clone()).collect() })
+        let sent = Vec::from_iter(all.iter().map(as_sent));
+        let (kidney, shown) = Kidney::judge(&sent, facts);
+        let results = shown.into_iter().map(|index| all[index].clone()).collect();
+        let quoted = Kidney::quoted(&sent, facts).map(|index| all[index].clone());
+        Ok(KidneyFunction { kidney, results, quoted })
     }
 }

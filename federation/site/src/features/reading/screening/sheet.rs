@@ -46,6 +46,8 @@ pub struct Sheet {
     pub gaps: Vec<Question>,
     pub warnings: Vec<Warning>,
     contrast: ContrastUse,
+    /// The bad one among the kidney results.
+    pub(super) quoted_result: Option<LabResult>,
 }
 
 pub fn contrast_of(sheet: &Sheet) -> ContrastUse {
@@ -61,6 +63,7 @@ impl Sheet {
         self.referred.iter_mut().for_each(|referred| referred.answers.note.clear());
         self.history.iter_mut().chain(&mut self.given).for_each(|exposure| exposure.dose.note.clear());
         self.kidney.clear();
+        self.quoted_result = None;
     }
 }
 
@@ -175,6 +178,7 @@ impl Screening {
             gaps: Vec::new(),
             warnings: Vec::new(),
             contrast,
+            quoted_result: function.quoted,
         };
         let mut sheet = self.judged(sheet, facts, function.kidney, &layers, order.state == OrderState::Scheduled)?;
         if Author::of(caller) == Author::Desk {
@@ -224,6 +228,7 @@ impl Screening {
             gaps: Vec::new(),
             warnings: Vec::new(),
             contrast,
+            quoted_result: function.quoted,
         };
         let mut sheet = self.judged(sheet, facts, function.kidney, &layers, referral.is_open())?;
         if !self.orders.input.config.is_own(referral.site(Side::Sender)) {
