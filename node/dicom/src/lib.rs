@@ -22,6 +22,8 @@ pub mod facts;
 pub mod frames;
 pub mod identifiers;
 pub mod inspection;
+#[doc(hidden)]
+pub mod internal;
 pub mod json;
 pub mod json_values;
 pub mod media;

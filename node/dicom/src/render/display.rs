@@ -7,6 +7,7 @@ use dicom_core::header::Tag;
 use dicom_dictionary_std::tags;
 use dicom_pixeldata::{Rescale, VoiLutFunction, WindowLevel};
 
+use super::attributes::Attributes;
 use super::measures::{self, Region};
 use super::overlay::Overlays;
 use super::shutter::Shutter;
@@ -51,12 +52,12 @@ type Numbers = [f32; NUMBERS.len()];
 const NO_NUMBERS: Numbers = [f32::NAN; NUMBERS.len()];
 
 /// Where an attribute stands: at the top level, in the shared functional groups, or in those of frame `scope - SHARED`.
-type Scope = usize;
+pub type Scope = usize;
 const TOP: Scope = 0;
 const SHARED: Scope = 1;
 
 /// The scopes that apply to a frame, in order of precedence.
-fn scopes_of(frame: usize) -> impl Iterator<Item = Scope> {
+pub fn scopes_of(frame: usize) -> impl Iterator<Item = Scope> {
     [frame.saturating_add(SHARED), SHARED, TOP].into_iter()
 }
 
@@ -84,6 +85,8 @@ pub struct Display {
     pub is_inverse: bool,
     pub overlays: Overlays,
     pub regions: Vec<Region>,
+    /// Frame Time Vector: the milliseconds before each frame.
+    pub frame_times: Vec<f64>,
 }
 
 pub struct Lut {
@@ -106,6 +109,15 @@ impl Lut {
 
 impl Display {
     pub fn read(source: Box<dyn Source + '_>, syntax: &TransferSyntax) -> Result<Self, WalkError> {
+        Self::read_with(source, syntax, None)
+    }
+
+    /// Also collects `attributes`, which rendering does not need.
+    pub(super) fn read_with(
+        source: Box<dyn Source + '_>,
+        syntax: &TransferSyntax,
+        mut attributes: Option<&mut Attributes>,
+    ) -> Result<Self, WalkError> {
         let mut display = Self {
             scopes: vec![(NO_NUMBERS, VoiLutFunction::Linear); SHARED + 1],
             shutters: BTreeMap::new(),
@@ -117,6 +129,7 @@ impl Display {
             is_inverse: false,
             overlays: Overlays::default(),
             regions: Vec::new(),
+            frame_times: Vec::new(),
         };
         let (mut walker, mut path) = (Walker::new(source, syntax.encoding()), Vec::new());
         while let Some(token) = walker.next()? {
@@ -146,9 +159,18 @@ impl Display {
                 Token::Element(element) if path.is_empty() && Overlays::has_group(element.tag.group()) => {
                     display.overlays.read(&mut walker, &element)?;
                 }
-                Token::Element(element) if is_wanted(element.tag) => {
-                    if let Some((scope, inner)) = display.locate(&path) {
-                        display.set(scope, inner, &element, walker.value_head(TABLE_BYTES_MAX)?);
+                Token::Element(element) => {
+                    let Some((scope, inner)) = display.locate(&path) else { continue };
+                    let keyword = attributes.as_ref().and_then(|_| Attributes::keyword(inner, element.tag));
+                    if keyword.is_none() && !is_wanted(element.tag) {
+                        continue;
+                    }
+                    let value = walker.value_head(TABLE_BYTES_MAX)?;
+                    if let Some((attributes, keyword)) = attributes.as_mut().zip(keyword) {
+                        attributes.set(scope, keyword, &element, &value);
+                    }
+                    if is_wanted(element.tag) {
+                        display.set(scope, inner, &element, value);
                     }
                 }
                 _ => {}
@@ -204,6 +226,10 @@ impl Display {
     fn set_value(&mut self, scope: Scope, element: &Element, value: &[u8]) {
         let Some((numbers, function)) = self.scopes.get_mut(scope) else { return };
         let texts = String::from_utf8_lossy(value);
+        if element.tag == tags::FRAME_TIME_VECTOR {
+            let times = texts.trim_end_matches('\0').split('\\').take(FRAMES_MAX);
+            self.frame_times = times.map_while(values::decimal).collect();
+        }
         if is_kept_as_text(element.tag) && value.len() <= STATED_BYTES_MAX && self.stated.len() < STATED_MAX {
             self.stated.insert((scope, element.tag), texts.trim_matches(['\0', ' ']).to_owned());
         }
@@ -259,7 +285,7 @@ impl Display {
     pub fn memory_bytes(&self) -> usize {
         let texts: usize = self.stated.values().map(|it| it.len() + OVERHEAD_BYTES).sum();
         let tables: usize = self.tables.values().flatten().map(Vec::len).sum();
-        let lists = size_of_val(&self.scopes[..]) + size_of_val(&self.regions[..]);
+        let lists = size_of_val(&self.scopes[..]) + size_of_val(&self.regions[..]) + size_of_val(&self.frame_times[..]);
         texts + tables + lists + self.held_bytes.min(HELD_BYTES_MAX) + self.overlays.data_bytes()
     }
 
@@ -334,7 +360,7 @@ fn is_wanted(tag: Tag) -> bool {
         || NUMBERS.contains(&tag)
         || is_kept_as_text(tag)
         || Shutter::has_tag(tag)
-        || matches!(tag, tags::SOP_CLASS_UID | tags::PRESENTATION_LUT_SHAPE)
+        || matches!(tag, tags::SOP_CLASS_UID | tags::PRESENTATION_LUT_SHAPE | tags::FRAME_TIME_VECTOR)
 }
 
 /// A value whose VR is US or SS.

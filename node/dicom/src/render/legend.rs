@@ -8,7 +8,7 @@ use super::display::Display;
 use super::measures::Spacing;
 use crate::values;
 
-pub const TAGS: [Tag; 9] = [
+pub const TAGS: [Tag; 11] = [
     tags::IMAGE_ORIENTATION_PATIENT,
     tags::PATIENT_ORIENTATION,
     tags::FRAME_LATERALITY,
@@ -18,6 +18,8 @@ pub const TAGS: [Tag; 9] = [
     tags::IMAGER_PIXEL_SPACING,
     tags::FRAME_TIME,
     tags::IMAGE_POSITION_PATIENT,
+    tags::CINE_RATE,
+    tags::RECOMMENDED_DISPLAY_FRAME_RATE,
 ];
 /// Each axis of the patient's coordinates, in its positive and its negative direction.
 const AXES: [[char; 2]; 3] = [['L', 'R'], ['P', 'A'], ['H', 'F']];
@@ -34,6 +36,7 @@ pub struct Legend {
     pub width_mm: Option<f64>,
     /// The centre and width that a grey frame has, or roughly has, by default.
     pub window: Option<[f64; 2]>,
+    /// How long a clip shows the frame.
     pub frame_ms: Option<f64>,
     /// Of the first pixel, in the patient's coordinates.
     pub position_mm: Option<[f64; 3]>,
@@ -64,16 +67,25 @@ fn edges(cosines: Option<&str>, letters: Option<&str>) -> Option<[String; 4]> {
     Some([opposite(&right)?, opposite(&bottom)?, right, bottom])
 }
 
+/// The times at which a clip was acquired, or else the rate at which it is meant to be played (PS3.3 C.7.6.5).
+fn frame_ms(display: &Display, frame: usize) -> Option<f64> {
+    let positive = |tag| display.stated(frame, tag).and_then(values::decimal).filter(|number| *number > 0.0);
+    // The vector begins with 0, and has no time after the last frame.
+    let until_next = display.frame_times.get(frame).or(display.frame_times.last()).copied().filter(|ms| *ms > 0.0);
+    let rate = positive(tags::RECOMMENDED_DISPLAY_FRAME_RATE).or(positive(tags::CINE_RATE));
+    until_next.or(positive(tags::FRAME_TIME)).or(rate.map(|rate| 1000.0 / rate))
+}
+
 impl Legend {
     pub(super) fn of(display: &Display, frame: usize, columns: u16, window: Option<[f64; 2]>) -> Self {
-        let [cosines, letters, frame_side, image_side, series_side, _, _, time, position] =
+        let [cosines, letters, frame_side, image_side, series_side, _, _, _, position, ..] =
             TAGS.map(|tag| display.stated(frame, tag));
         Self {
             edges: edges(cosines, letters),
             laterality: frame_side.or(image_side).or(series_side).filter(|it| matches!(*it, "L" | "R")).map(Into::into),
             width_mm: Spacing::of(display, frame).map(|it| it.x * f64::from(columns)),
             window,
-            frame_ms: time.and_then(values::decimal).filter(|ms| *ms > 0.0),
+            frame_ms: frame_ms(display, frame),
             position_mm: position.and_then(numbers::<3>),
         }
     }
@@ -82,6 +94,32 @@ impl Legend {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::identifiers::Uid;
+    use crate::source::in_memory;
+    use crate::syntax::{EXPLICIT_LITTLE, Encoding, TransferSyntax};
+    use crate::testing::DataSetBuilder;
+
+    #[test]
+    fn a_clip_has_its_own_rate_however_it_is_stated() {
+        let syntax = TransferSyntax::of(&Uid::parse(EXPLICIT_LITTLE).expect("a UID"));
+        let long_vector = format!("0{}", r"\33.5".repeat(100));
+        for (stated, expected) in [
+            (vec![(tags::CINE_RATE, "50"), (tags::FRAME_TIME, "40")], [Some(40.0); 3]),
+            (vec![(tags::FRAME_TIME_VECTOR, r"0\250\500")], [250.0, 500.0, 500.0].map(Some)),
+            (vec![(tags::FRAME_TIME_VECTOR, long_vector.as_str())], [Some(33.5); 3]),
+            (vec![(tags::CINE_RATE, "50"), (tags::FRAME_TIME, "0")], [Some(20.0); 3]),
+            (vec![(tags::RECOMMENDED_DISPLAY_FRAME_RATE, "25"), (tags::CINE_RATE, "50")], [Some(40.0); 3]),
+            (vec![(tags::CINE_RATE, "0")], [None; 3]),
+        ] {
+            let mut out = DataSetBuilder::new(Encoding::EXPLICIT_LITTLE);
+            for (tag, value) in &stated {
+                out.text(tag.group(), tag.element(), "DS", value.as_bytes());
+            }
+            let bytes = out.into_bytes();
+            let display = Display::read(in_memory(&bytes, &syntax), &syntax).expect("a data set");
+            assert_eq!([1, 2, 3].map(|frame| frame_ms(&display, frame)), expected, "{stated:?}");
+        }
+    }
 
     #[test]
     fn edges_follow_the_stated_orientation_and_are_never_guessed() {

@@ -2,6 +2,7 @@
 //!
 //! Presentation states and ICC profiles are not applied.
 
+pub(crate) mod attributes;
 mod bitmap;
 mod display;
 mod legend;

@@ -40,11 +40,14 @@ pub struct Placement {
 impl Placement {
     /// Reads no pixels.
     pub fn read(source: Box<dyn Source + '_>, syntax: &TransferSyntax, frames: usize) -> Result<Self, PixelError> {
-        let display = Display::read(source, syntax)?;
-        let planes = (1..=frames.min(FRAMES_MAX)).map(|frame| Plane::of(&display, frame)).collect();
+        Ok(Self::of(&Display::read(source, syntax)?, frames))
+    }
+
+    pub(super) fn of(display: &Display, frames: usize) -> Self {
+        let planes = (1..=frames.min(FRAMES_MAX)).map(|frame| Plane::of(display, frame)).collect();
         let orientation = display.numbers(frames, tags::IMAGE_ORIENTATION_PATIENT);
         let window = display.window(frames).map(|it| [it.level.center, it.level.width]);
-        Ok(Self { is_localizer: display.is_of_type("LOCALIZER"), orientation, window, planes })
+        Self { is_localizer: display.is_of_type("LOCALIZER"), orientation, window, planes }
     }
 }
 

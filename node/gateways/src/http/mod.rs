@@ -43,10 +43,10 @@ use tokio::sync::OwnedSemaphorePermit;
 use self::auth::Gate;
 
 pub(crate) use compression::gzip_quickly;
+pub(crate) use dicomweb::{Example, JpegQuery, Picture, outline_route};
 pub use dicomweb::{
     FrameTables, Object, bulk_data_route, viewer_routes, write_checked_zip, write_media_zip, write_stored_zip,
 };
-pub(crate) use dicomweb::{JpegQuery, Picture, outline_route};
 pub use error::HttpError;
 pub use public::{Confinement, PublicImages};
 pub(crate) use server::serve_within;

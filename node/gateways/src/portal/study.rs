@@ -19,7 +19,9 @@ use tessera_site::catalogue::{ObjectRecord, StudyRecord};
 use tessera_site::features::film::{FilmError, Visit};
 
 use super::{Portal, PortalError, Result};
-use crate::http::{HttpError, Object, Picture, Sink, StreamError, gzip_quickly, write_media_zip, write_stored_zip};
+use crate::http::{
+    Example, HttpError, Object, Picture, Sink, StreamError, gzip_quickly, write_media_zip, write_stored_zip,
+};
 
 #[derive(Serialize)]
 pub struct Summary {
@@ -57,6 +59,7 @@ pub struct Series {
     pub modality: String,
     pub description: String,
     instances: Vec<Instance>,
+    examples: Vec<Example>,
 }
 
 #[derive(Serialize)]
@@ -99,6 +102,7 @@ pub fn series_of(objects: &[ObjectRecord]) -> Vec<Series> {
             rows: it.rows,
             columns: it.columns,
         })),
+        examples: Vec::new(),
     });
     series.collect()
 }
@@ -154,6 +158,12 @@ impl Portal {
             let (StudyRecord { description: study, modalities, .. }, objects) =
                 (portal.service.study(&film)?, archive.with_current_reports(objects));
             let patient = portal.service.particulars(&film)?;
+            // The report opens even while the images cannot be read.
+            let mut examples = portal.images.examples(&objects).unwrap_or_default();
+            let mut series = series_of(&objects);
+            for one in &mut series {
+                one.examples = examples.remove(&one.uid).unwrap_or_default();
+            }
             Ok(Summary {
                 hospital: portal.service.hospital(&film),
                 patient_name: display_name(&study.patient_name),
@@ -167,7 +177,7 @@ impl Portal {
                 report_withdrawn: archive.has_withdrawn_report(&portal.service.study(&film)?)?,
                 incomplete: archive.is_incomplete(&portal.service.study(&film)?)?,
                 edition,
-                series: series_of(&objects),
+                series,
                 videos: videos_of(&objects),
                 full_viewer: film.is_expert() && portal.viewer.is_installed(),
                 sends_codes: portal.service.sends_texts(),

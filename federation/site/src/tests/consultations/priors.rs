@@ -123,6 +123,27 @@ fn the_three_most_relevant_ordinary_studies_join_under_any_protocol() {
 }
 
 #[test]
+fn a_study_that_failed_quality_control_joins_last_and_is_not_compared() {
+    let alliance = Alliance::with_history(4);
+    let fail = |study: &str| {
+        let review = &alliance[CLINIC].quality.review;
+        ok(review.grade(&alliance[CLINIC].caller(), study, tessera_clinical::Grade::D, "motion"));
+        alliance.publish(CLINIC);
+    };
+    for (uid, date) in [("1.4.1", "20260501"), ("1.4.2", "20260401")] {
+        alliance[CLINIC].store_quiet(dated(uid, date, "胸部CT平扫"));
+    }
+    alliance.publish(CLINIC);
+    fail("1.4.1");
+    let id = alliance.reading();
+    assert_eq!(alliance.priors_of(&id), ["1.4.2", OWN, THIRD]);
+    fail("1.4.2");
+    let case = alliance.seen_by("doctor", &id);
+    let (compared, _) = alliance[CLINIC].priors.comparison(&alliance.user("doctor").1, &case).unwrap();
+    assert_eq!(compared.unwrap().uid.as_str(), OWN);
+}
+
+#[test]
 fn a_restart_or_a_choice_by_hand_adds_nothing_twice() {
     let mut alliance = Alliance::with_history(4);
     let id = alliance.reading();

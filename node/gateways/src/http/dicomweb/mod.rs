@@ -53,7 +53,8 @@ use super::{Service, compression, negotiation, origin};
 pub use download::{write_checked_zip, write_media_zip, write_stored_zip};
 pub use metadata::MetadataCache;
 pub use object::{FrameTables, Object};
-pub use outline::Placements;
+pub(super) use outline::examples;
+pub use outline::{Example, Placements};
 pub use picture::{JpegQuery, Picture};
 pub use stow::UploadMemory;
 

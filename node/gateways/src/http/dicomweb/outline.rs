@@ -1,6 +1,6 @@
 //! Lists a study's series, and a series' frames in order, for the light viewer. It is not part of DICOMweb.
 //!
-//! A study's outline reads at most two headers a series, so that the first image does not wait for the order of all.
+//! A study's outline reads at most two headers of a series of slices, so that the first image does not wait for the order of all.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,12 +10,15 @@ use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serde_json::json;
-use tessera_archive::access::{Available, Listed, StudyAccess};
+use tessera_archive::access::{Listed, StudyAccess};
 use tessera_clinical::facts::is_report;
 use tessera_dicom::charset::display_name;
 use tessera_dicom::correction::age_at;
+use tessera_dicom::internal::{Attributes, FrameAttributes};
 use tessera_dicom::render::{Placement, Plane};
 use tessera_dicom::source::in_memory;
+use tessera_federation::wire::v1::ManifestObject;
+use tessera_site::catalogue::ObjectRecord;
 use tessera_site::features::identity::Particulars;
 
 use super::cache::{self, Cache};
@@ -25,9 +28,26 @@ use crate::http::error::HttpError;
 use crate::http::stream::{Sink, StreamError};
 use crate::http::{Service, Shared};
 
-/// Enough for some 25,000 slices.
-pub type Placements = Cache<Arc<Placement>, { 8 << 20 }>;
+/// Enough for some 15,000 slices.
+pub type Placements = Cache<Arc<Header>, { 24 << 20 }>;
 const SERIES_FRAMES_MAX: usize = 100_000;
+/// Each image of these modalities may show another side or view, and so is described, up to a limit.
+const RADIOGRAPHS: [&str; 4] = ["CR", "DX", "DR", "MG"];
+const EXAMPLES_MAX: usize = 16;
+
+#[derive(Default)]
+pub struct Header {
+    placement: Placement,
+    attributes: Attributes,
+}
+
+/// A frame by which a viewer judges its series before that is listed.
+#[derive(Serialize)]
+pub struct Example {
+    uid: String,
+    frame: usize,
+    attributes: FrameAttributes,
+}
 
 /// What an object is, if it is no still image.
 #[derive(Clone, Copy, Serialize)]
@@ -75,25 +95,33 @@ impl Image {
     }
 
     /// A damaged image is listed without a place, and fails when it is shown. Blocks for the disk.
-    fn placement(&self, service: &Service) -> Result<Arc<Placement>, HttpError> {
+    fn header(&self, service: &Service) -> Result<Arc<Header>, HttpError> {
         let (object, key) = (&self.object, cache::key(&self.object.record, ""));
-        if let Some(placement) = service.placements.get(&key) {
-            return Ok(placement);
+        if let Some(header) = service.placements.get(&key) {
+            return Ok(header);
         }
         let source = match &self.stand_in {
             Some(bytes) => in_memory(bytes, &object.syntax),
             None => object.source(service),
         };
-        let placement = match Placement::read(source, &object.syntax, self.frames()).map_err(HttpError::from) {
-            Ok(placement) => Arc::new(placement),
+        let header = match Attributes::read(source, &object.syntax, self.frames()).map_err(HttpError::from) {
+            Ok((placement, attributes)) => Arc::new(Header { placement, attributes }),
             Err(outage @ HttpError::Incomplete(_)) => return Err(outage),
             Err(_) => return Ok(Arc::default()),
         };
         // Only a whole object has been checked against the hash in the key.
         if self.stand_in.is_none() {
-            service.placements.put(key, placement.clone(), size_of_val(&placement.planes[..]));
+            let bytes = size_of_val(&header.placement.planes[..]) + header.attributes.memory_bytes();
+            service.placements.put(key, header.clone(), bytes);
         }
-        Ok(placement)
+        Ok(header)
+    }
+
+    /// Its middle frame.
+    fn example(&self, header: &Header) -> Example {
+        let frame = self.frames() / 2 + 1;
+        let uid = self.object.record.description.sop_instance.clone();
+        Example { uid, frame, attributes: header.attributes.of_frame(frame) }
     }
 }
 
@@ -111,6 +139,7 @@ struct Series {
     is_scout: bool,
     cover: Option<String>,
     others: Vec<Other>,
+    examples: Vec<Example>,
     /// In the order of their instance numbers.
     #[serde(skip)]
     described: Vec<Image>,
@@ -128,6 +157,8 @@ struct Other {
 #[derive(Serialize)]
 struct Frames {
     order: &'static str,
+    /// Those that all frames have in common.
+    attributes: FrameAttributes,
     frames: Vec<Frame>,
     unlisted: usize,
 }
@@ -138,6 +169,7 @@ struct Frame {
     frame: usize,
     position: Option<[f64; 3]>,
     normal: Option<[f64; 3]>,
+    attributes: FrameAttributes,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     missing: bool,
 }
@@ -147,7 +179,7 @@ fn ordinal(number: &str) -> i64 {
 }
 
 impl Series {
-    fn all(Available { mut described, awaited, .. }: Available) -> Result<Vec<Self>, HttpError> {
+    fn all(mut described: Vec<Listed>, awaited: &[ManifestObject]) -> Result<Vec<Self>, HttpError> {
         let mut all = BTreeMap::<String, Self>::new();
         described.sort_by_cached_key(|it| {
             (ordinal(&it.record.description.instance_number), it.record.description.sop_instance.clone())
@@ -187,12 +219,21 @@ impl Series {
         Ok(all)
     }
 
-    /// Takes the facts from the last image, since a reformatted series often begins with one localizer.
+    /// Takes the facts from the middle image, since a reformatted series often begins with one localizer, and the
+    /// slices at the ends have windows for little but skin.
     fn read_headers(&mut self, service: &Service) -> Result<(), HttpError> {
-        let Some((first, last)) = self.described.first().zip(self.described.last()) else { return Ok(()) };
-        let last = last.placement(service)?;
-        self.is_scout = last.is_localizer && first.placement(service)?.is_localizer;
-        (self.orientation, self.window) = (last.orientation, last.window);
+        let Some(middle) = self.described.get(self.described.len() / 2) else { return Ok(()) };
+        let header = middle.header(service)?;
+        self.is_scout = header.placement.is_localizer && self.described[0].header(service)?.placement.is_localizer;
+        self.orientation = header.placement.orientation;
+        self.window = header.placement.window;
+        if !RADIOGRAPHS.contains(&self.modality.as_str()) {
+            self.examples.push(middle.example(&header));
+            return Ok(());
+        }
+        for image in self.described.iter().take(EXAMPLES_MAX) {
+            self.examples.push(image.example(&*image.header(service)?));
+        }
         Ok(())
     }
 
@@ -201,25 +242,52 @@ impl Series {
             let text = format!("the series has more than {SERIES_FRAMES_MAX} frames; retrieve its instances");
             return Err(HttpError::Unprocessable(text));
         }
-        let mut numbered: Vec<(&Image, usize, Option<Plane>)> = Vec::new();
-        for image in &self.described {
-            let placement = image.placement(service)?;
-            numbered.extend((0..image.frames()).map(|at| (image, at + 1, placement.planes.get(at).copied().flatten())));
+        let headers: Vec<Arc<Header>> =
+            self.described.iter().map(|image| image.header(service)).collect::<Result<_, _>>()?;
+        let mut numbered: Vec<(&Image, usize, Option<Plane>, &Attributes)> = Vec::new();
+        for (image, header) in self.described.iter().zip(&headers) {
+            let plane = |at: usize| header.placement.planes.get(at).copied().flatten();
+            numbered.extend((0..image.frames()).map(|at| (image, at + 1, plane(at), &header.attributes)));
         }
+        let common = in_common(numbered.iter().map(|(_, frame, _, attributes)| attributes.of_frame(*frame)));
         let planes: Option<Vec<Plane>> = numbered.iter().map(|it| it.2).collect();
         let (order, indexes) = match planes.and_then(|it| Plane::anatomical_order(&it)) {
             Some(indexes) => ("position", indexes),
             None => ("number", Vec::from_iter(0..numbered.len())),
         };
-        let frames = indexes.into_iter().map(|at| numbered[at]).map(|(image, frame, plane)| Frame {
+        let frames = indexes.into_iter().map(|at| numbered[at]).map(|(image, frame, plane, attributes)| Frame {
             uid: image.object.record.description.sop_instance.clone(),
             frame,
             position: plane.map(|it| it.position),
             normal: plane.map(|it| it.normal),
+            attributes: attributes.of_frame(frame).into_iter().filter(|(key, _)| !common.contains_key(key)).collect(),
             missing: image.stand_in.is_some(),
         });
-        Ok(Frames { order, frames: frames.collect(), unlisted: self.unlisted })
+        let frames = frames.collect();
+        Ok(Frames { order, attributes: common, frames, unlisted: self.unlisted })
     }
+}
+
+fn in_common(frames: impl Iterator<Item = FrameAttributes>) -> FrameAttributes {
+    let common = frames.reduce(|mut common, frame| {
+        common.retain(|keyword, value| frame.get(keyword) == Some(&*value));
+        common
+    });
+    common.unwrap_or_default()
+}
+
+/// The examples of each series of stored objects, by its UID. Blocks for the disk.
+pub(in crate::http) fn examples(
+    service: &Service,
+    objects: &[ObjectRecord],
+) -> Result<BTreeMap<String, Vec<Example>>, HttpError> {
+    let described = objects.iter().map(|record| Listed { record: record.clone(), header: None });
+    let mut examples = BTreeMap::new();
+    for mut series in Series::all(described.collect(), &[])? {
+        series.read_headers(service)?;
+        examples.insert(series.uid, series.examples);
+    }
+    Ok(examples)
 }
 
 pub async fn study(
@@ -237,7 +305,7 @@ pub async fn study(
         let patient = own.as_ref().map(|it| service.access.particulars(it));
         let study = own.map(|it| it.description).or(first).unwrap_or_default();
         let patient = patient.unwrap_or_else(|| Particulars::in_images(&study));
-        let mut all = Series::all(available)?;
+        let mut all = Series::all(available.described, &available.awaited)?;
         for series in &mut all {
             series.read_headers(service)?;
         }
@@ -266,8 +334,9 @@ pub async fn series(
 ) -> Result<Response, HttpError> {
     let proof = open_preview(&service, &target, &headers, &pairs).await?;
     let available = service.access.list_available(&proof, target.series, may_be_image).await?;
-    let frames =
-        move |service: &Service, _: &StudyAccess| Series::all(available)?.pop().unwrap_or_default().frames(service);
+    let frames = move |service: &Service, _: &StudyAccess| {
+        Series::all(available.described, &available.awaited)?.pop().unwrap_or_default().frames(service)
+    };
     respond(&service, proof, frames).await
 }
 

@@ -4,6 +4,8 @@ use std::cmp::Reverse;
 
 use tessera_clinical::catalogue::Catalogue;
 use tessera_clinical::priors::{Coverage, share_modality};
+use tessera_clinical::recognition::Assessed;
+use tessera_clinical::{Grade, Outcome};
 use tessera_federation::history::FoundStudy;
 use tessera_federation::wire::v1::StudyShown;
 use tessera_policy::{BodyRegion, Identifier, StudyDate};
@@ -23,6 +25,15 @@ pub(super) struct Candidate {
     pub grounds: Option<Vec<Ground>>,
     /// It precedes the case's study, and shows the same region.
     pub is_relevant: bool,
+    has_failed: bool,
+}
+
+/// Whether a study has failed quality control. A reviewer's grade overrides the technical result.
+fn has_failed(assessed: &Assessed) -> bool {
+    match assessed.grade {
+        Some(grade) => grade == Grade::D,
+        None => assessed.result == Some(Outcome::Fail),
+    }
 }
 
 /// The case's study.
@@ -79,6 +90,12 @@ impl Priors {
         Ok(self.cases.holder.authoriser.classifier.classify(study)?.class.is_ordinary())
     }
 
+    /// Another node's assessments open only in a lookup of the patient, so the console applies them from the history.
+    pub(super) fn has_failed_here(&self, study: &Study) -> Result<bool> {
+        let assessment = self.assessor.get(study.uid.as_str())?.filter(|assessment| assessment.site == study.holder);
+        Ok(assessment.is_some_and(|assessment| has_failed(&assessment.summary())))
+    }
+
     fn coverage(&self, catalogue: &Catalogue, study: &StudyRecord) -> Result<Coverage> {
         let items = self.assessor.get(&study.description.study)?.map(|it| it.summary().items).unwrap_or_default();
         let region = BodyRegion::from_dicom(study.body_parts.first().map_or("", String::as_str));
@@ -113,7 +130,9 @@ impl Priors {
             let candidate = candidate.filter(is_new);
             all.extend(candidate);
         }
-        all.sort_by_key(|it| rank(listed, &it.study));
+        all.sort_by_key(|Candidate { study, has_failed, .. }| {
+            (!share_modality(&listed.modalities, &study.modalities), *has_failed, rank(listed, study))
+        });
         Ok(all)
     }
 
@@ -125,7 +144,8 @@ impl Priors {
             < (&main.date, &main.record.description.study_time);
         let is_relevant = is_earlier && main.coverage.overlaps(&self.coverage(main.catalogue, own)?) == Some(true);
         let study = self.cases.describe(own)?;
-        Ok((study.source != Source::Withdrawn).then_some(Candidate { study, grounds: None, is_relevant }))
+        let has_failed = self.has_failed_here(&study)?;
+        Ok((study.source != Source::Withdrawn).then_some(Candidate { study, grounds: None, is_relevant, has_failed }))
     }
 
     fn outside_candidate(
@@ -147,7 +167,9 @@ impl Priors {
         {
             return Ok(None);
         }
-        let items = self.assessor.published.assessment(&found.place.tag, &details.salt)?.unwrap_or_default().items;
+        let assessed = self.assessor.published.assessment(&found.place.tag, &details.salt)?.unwrap_or_default();
+        let has_failed = has_failed(&assessed);
+        let items = assessed.items;
         let coverage = match &sibling {
             Some(study) => self.coverage(main.catalogue, study)?,
             // A holder publishes no items for a marked study, so one without items may be sensitive.
@@ -158,6 +180,6 @@ impl Priors {
         let names = items.iter().filter_map(|code| main.catalogue.item(code)).map(|it| it.name.as_str());
         study.description = Vec::from_iter(names).join("、");
         let is_relevant = study.date <= main.date && main.coverage.overlaps(&coverage) == Some(true);
-        Ok(Some(Candidate { study, grounds: Some(grounds), is_relevant }))
+        Ok(Some(Candidate { study, grounds: Some(grounds), is_relevant, has_failed }))
     }
 }

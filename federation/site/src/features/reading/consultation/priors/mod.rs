@@ -158,12 +158,13 @@ impl Priors {
     }
 
     /// The best prior to show beside the case's study that the caller can view, and whether a better one may yet arrive.
+    /// It is never one that has failed this node's quality control.
     pub fn comparison<'a>(&self, caller: &Caller, case: &'a Case) -> Result<(Option<&'a Study>, bool)> {
         let mut is_awaited = false;
         for it in
             self.relevant(case)?.into_iter().filter(|it| share_modality(&case.state.study().modalities, &it.modalities))
         {
-            if self.names_other_person(caller, case, it)? {
+            if self.has_failed_here(it)? || self.names_other_person(caller, case, it)? {
                 continue;
             }
             if it.objects > 0 && self.images.is_here(caller, it)? {

@@ -1,0 +1,3 @@
+//! What the node's other crates need of this one. It is no part of the public interface, and may change at any time.
+
+pub use crate::render::attributes::{Attributes, FrameAttributes};
