@@ -82,8 +82,8 @@ export const fitsScreen = page => eventually(async () => {
   const [[frame], tiles] = [await boxesOf(page.locator(SHOWN)), await boxesOf(page.locator('.watermark span:visible'))];
   assert(tiles.length && tiles.every(it => it.left >= frame.right || it.bottom <= frame.top), 'the watermark is beside the images');
   for (const part of [field(page, /^(Findings|影像所见)$/), field(page, /^(Impression|诊断意见)$/), button(page, /^(Submit for audit|签发报告)$/)]) {
-    const [{ top, bottom }] = await boxesOf(part);
-    assert(top > 0 && bottom <= height, `${part} is in view`);
+    const [{ top, bottom, right }] = await boxesOf(part);
+    assert(top > 0 && bottom <= height && right <= width, `${part} is in view`);
   }
 });
 

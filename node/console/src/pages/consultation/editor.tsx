@@ -116,7 +116,7 @@ function Editor({ of, task, onClose, onSigned }: Props & { task?: Task; onClose:
   const view = useImageWindow();
   const advice = task && SIGNING.includes(task) && <AdviceList id={id} draft={draft} text={text} disabled={submit.isPending} />;
   useShortcut('Ctrl+F9', task && !isFilling && !hasConflict && !submit.isPending ? () => check(hasNext ? onSigned : undefined) : undefined);
-  const title = <span title={task && term('writingHelp', task)}>{task ? term('writingTask', task) : t('reportEditor')} · {patientOf(of.summary)}</span>;
+  const title = <span title={task && term('writingHelp', task)}>{patientOf(of.summary)} · {task ? term('writingTask', task) : t('reportEditor')}</span>;
   return (
     <Card size="small" className="editor-card" role="region" aria-label={t('reportEditor')} title={title} extra={<span role="status" className="muted">{status}</span>}>
       <div className="editor">
