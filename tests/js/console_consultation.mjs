@@ -443,7 +443,10 @@ async function administration() {
   await submit(page, 'Propose');
   await see(page, 'Expert roster: awaiting approval');
 
-  await tab(page, 'Hosting');
+  await page.getByRole('link', { name: 'Set up hosting and bookable slots' }).click();
+  const hosting = region(page, 'Hosting');
+  await see(hosting, /^Off$/);
+  await button(hosting, 'Set up').click();
   await button(page, 'Add hosting').click();
   await choose(page, 'Reading hospital', 'county');
   await choose(page, 'Responsible physician', '测试乡医');

@@ -6,6 +6,7 @@ import {
   button, choose, clickWithoutSession, closeDialog, confirmed, dialog, downloaded, enterCredentials, field, go, handle, row, search, see, studyMenu, submit, tab, task,
 } from './console_driver.mjs';
 import { entry, handleOnArrival, link, newTab, radio, region } from './demo_driver.mjs';
+import { inFirstScreen } from './first_screen.mjs';
 import { OPTED_OUT } from './tasks_clinical.mjs';
 
 const PASSWORD = 'seven green lanterns';
@@ -271,6 +272,35 @@ export async function agreeOnContract(page, check, demo) {
   await closeDialog(partner);
   await isDone(partner, '确认合作协议');
   await partner.context().close();
+}
+
+/** The county's administrator turns screening off at the three sites of its node, and then on at one township. */
+export async function switchAllSites(page, check, demo) {
+  await go(page, '开通向导');
+  await tab(page, '功能开关');
+  const screening = region(page, '检查前筛查');
+  for (const name of ['检查前筛查', '复查随访', '预约号源']) await inFirstScreen(region(page, name).getByText('已启用', { exact: true }));
+  await see(region(page, '云胶片'), '已启用');
+  await check('functions');
+  await choose(page, '适用医院', '全部 3 家医院');
+  await see(screening, '3 家中 3 家已启用');
+  await confirmed(page, button(screening, '全部停用'));
+  await see(screening, '3 家中 0 家已启用');
+  await see(region(page, '复查随访'), '3 家中 3 家已启用');
+
+  await choose(page, '适用医院', '测试东乡卫生院');
+  await screening.getByRole('switch').click();
+  await see(screening, '已启用');
+  for (const [path, count] of [['east-town/east.doctor', 1], ['west-town/west.doctor', 0]]) {
+    const doctor = await demo.enter(path);
+    assert.equal(await doctor.locator('header nav a[href="#/screening"]').count(), count, path);
+    await doctor.context().close();
+  }
+  await choose(page, '适用医院', '全部 3 家医院');
+  await see(screening, '3 家中 1 家已启用');
+  await check('functions-all');
+  await confirmed(page, button(screening, '全部启用'));
+  await see(screening, '3 家中 3 家已启用');
 }
 
 export async function followFinding(page, check) {

@@ -16,3 +16,4 @@ pub use crate::screening_forms::{
     ScreeningForm, ScreeningFormsApi, ScreeningListView, ScreeningQuestions, ScreeningSheetView,
 };
 pub use crate::screening_versions::{ScreeningLimit, ScreeningVersion, ScreeningVersions, ScreeningVersionsApi};
+pub use crate::switches::{SiteSwitches, SwitchApi, SwitchChange, Switchboard, set_site_switches};

@@ -104,6 +104,7 @@ pub mod statistics;
 pub mod status;
 pub mod storage;
 pub mod succession;
+mod switches;
 pub mod teaching;
 pub mod transfers;
 pub mod users;

@@ -27,7 +27,7 @@ const API: &[(&str, &str)] = &[
     (CONSENTS, "POST /screenings/{id}/versions, POST /screenings/questions"),
     ("physician radiologist", "GET /patient-referrals/{id}/screening/versions"),
     (ANY_PERSON, "GET /site/screening"),
-    ("administrator", "PUT /site/screening"),
+    ("administrator", "PUT /site/screening, GET /site/switches, PUT /site/switches"),
     (
         IMAGES,
         "GET /media/{study}, GET /media/{study}/sheets, GET /media-key, \

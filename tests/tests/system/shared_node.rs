@@ -1,6 +1,6 @@
 //! Two sites on one real node.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use tessera_tests::{
     A, ALLIANCE, B, Client, Federation, Node, Role, Sample, Scratch, Seat, cases, dcmtk, entries_of, objects,
     run_cases, small_objects, warns,
@@ -176,13 +176,47 @@ fn the_status_counts_only_the_consultations_of_the_users_site((federation, sampl
     assert_eq!(users.map(|it| tessera_tests::warns(&it.get("/api/v1/status").json(), warning)), [true, false]);
 }
 
+fn only_the_first_site_sets_the_switches_of_all_sites((federation, _): &(Federation, Sample)) {
+    const PATH: &str = "/api/v1/site/switches";
+    let node = &federation.nodes[A];
+    let [host, other] = [("host.it", "hospital-a"), ("clinic.it", "clinic")]
+        .map(|(name, site)| Client::new_user(node, name, &["--role", "administrator", "--site", site]));
+    let set = |client: &Client, change: Value| client.send("PUT", PATH, Some(&change));
+    let states = |client: &Client| {
+        let board = client.get(PATH).json();
+        let sites = board["sites"].as_array().expect("sites").iter();
+        Value::from_iter(sites.map(|site| json!([site["screening"], site["follow_ups"], site["follow_up_texts"]])))
+    };
+    let all = ["hospital-a", "clinic"];
+
+    assert_eq!(set(&other, json!({"sites": all, "screening": true})).code(), "auth.shared_node");
+    for sites in [json!([]), json!(["clinic", "elsewhere"])] {
+        assert!(set(&host, json!({"sites": sites, "screening": true})).text.contains("that this node serves"));
+    }
+    assert_eq!(states(&host), json!([[false, false, false], [false, false, false]]));
+
+    set(&other, json!({"sites": ["clinic"], "follow_ups": true})).json();
+    set(&host, json!({"sites": all, "screening": true, "follow_up_texts": true})).json();
+    assert_eq!(states(&host), json!([[true, false, false], [true, true, true]]));
+    assert_eq!(states(&other), json!([[true, true, true]]));
+    assert_eq!(other.get("/api/v1/site/screening").json()["enabled"], true);
+    assert_eq!(other.get("/api/v1/follow-ups/settings").json()["sends_texts"], true);
+
+    for (client, changes) in [(&host, 1), (&other, 2)] {
+        let trail = client.post("/api/v1/audit/search", &json!({"user": "host.it"})).json();
+        let records = trail["items"].as_array().expect("records").iter();
+        assert_eq!(records.filter(|record| record["action"] == "settings_changed").count(), changes, "{trail:#}");
+    }
+}
+
 #[test]
 fn siblings_share_a_study_by_consent_and_count_their_own_consultations() {
     run_cases(
         two_sites_and_a_study(),
         cases![
             a_site_fetches_its_siblings_study_with_consent_and_has_every_page,
-            the_status_counts_only_the_consultations_of_the_users_site
+            the_status_counts_only_the_consultations_of_the_users_site,
+            only_the_first_site_sets_the_switches_of_all_sites
         ],
     );
 }

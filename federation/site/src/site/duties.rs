@@ -69,7 +69,7 @@ impl Site {
                 let says = message!(
                     "the doctor responsible for hosted reading at {site} lacks an enabled doctor's account ({names})"
                 );
-                let remedy = "name another on the Experts page, because reports and critical findings are addressed to that doctor";
+                let remedy = "name another on the Set-up page, because reports and critical findings are addressed to that doctor";
                 all.push(Finding::warning("duty.hosting", says).remedy(remedy).at(site));
             }
         }

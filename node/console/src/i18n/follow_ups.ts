@@ -65,8 +65,5 @@ export const FOLLOW_UP_TEXT = {
   adviceOff: ['Not tracked: the examining hospital has follow-ups off', '不跟踪：检查医院未启用复查随访'],
   adviceExpired: ['Not tracked: its time has passed', '不跟踪：复查期已过'],
   adviceUnknown: ['It is unknown whether the examining hospital will track it', '无法确认检查医院是否会跟踪'],
-  followSetUp: ['Set up follow-ups', '设置复查随访'],
-  followEnable: ['Track the advice in new reports (leave off if the RIS does)', '跟踪新报告中的复查建议（RIS 已有随访功能的不必启用）'],
-  followTexts: ['Remind patients by a text that names only the hospital', '短信提醒患者（只写医院名称，不含病情）'],
   followNoGateway: ['No text is sent until the SMS gateway and its template are set up.', '尚未配置短信网关或复查提醒模板，短信不会发出。'],
 } satisfies Record<string, Entry>;

@@ -3,8 +3,6 @@ import type { Entry } from '.';
 
 export const SCREENING_TEXT = {
   screening: ['Screening', '检查前筛查'],
-  screeningSwitch: ['Screen patients in Tessera', '在本系统进行检查前筛查'],
-  screeningSwitchHelp: ['Leave it off if your RIS does this. Recorded reactions warn either way.', '已在 RIS 中筛查的医院无需启用。无论是否启用，已记录的不良反应都会提示。'],
   screeningSearch: ['Name, patient ID, accession number or examination', '姓名、患者号、检查号或检查项目'],
   screeningToday: ["Today's examinations. Search for those of other days.", '以下为今天的检查，其他日期请搜索。'],
   screeningMore: ['Only 100 are listed. Search for the others.', '仅列出 100 项，其余请搜索。'],

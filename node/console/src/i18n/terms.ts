@@ -3,6 +3,7 @@ import type { Entry } from '.';
 import { CLOSED_TERMS } from './closed';
 import { AI_TERMS } from './algorithms';
 import { CONSULTATION_TERMS } from './consultation_terms';
+import { FUNCTIONS_TERMS } from './functions';
 import { DEVICE_TERMS } from './devices';
 import { DISPLAY_TERMS } from './reading';
 import { POLICY_TERMS } from './policy_terms';
@@ -36,6 +37,7 @@ export const TERMS = {
   ...STAFF_TERMS,
   ...CROSSWALK_TERMS,
   ...DEVICE_TERMS,
+  ...FUNCTIONS_TERMS,
   ...DISPLAY_TERMS,
   ...STORAGE_TERMS,
   ...SETUP_TERMS,

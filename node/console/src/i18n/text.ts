@@ -41,6 +41,7 @@ import { REFERRAL_TEXT } from './referrals';
 import { SLOT_TEXT } from './slots';
 import { TEACHING_TEXT } from './teaching';
 import { RECOGNITION_TEXT } from './recognition_text';
+import { FUNCTIONS_TEXT } from './functions';
 import { SETUP_TEXT } from './setup';
 import { CLOCK_TEXT } from './clock';
 import { STANDBY_TEXT } from './standby';
@@ -58,6 +59,7 @@ export const TEXT = {
   ...STANDBY_TEXT,
   ...STORAGE_TEXT,
   ...SETUP_TEXT,
+  ...FUNCTIONS_TEXT,
   ...CAPTURE_TEXT,
   ...UPLOAD_TEXT,
   ...RECEPTION_TEXT,

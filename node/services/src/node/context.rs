@@ -145,6 +145,7 @@ fn upkeep_operations() -> Vec<Vec<Operation<Context>>> {
         <Context as api::internal::LookApi>::operations(),
         <Operations as api::internal::RuleProposalApi>::operations(),
         <Context as api::setup::SetupApi>::operations(),
+        <Context as api::internal::SwitchApi>::operations(),
         <Context as api::setup::SmsApi>::operations(),
         <Context as api::setup::FoundingApi>::operations(),
         <Context as api::standby::StandbyApi>::operations(),

@@ -9,6 +9,7 @@ mod federation;
 pub(crate) mod first_site;
 pub(crate) mod privacy;
 mod settings;
+mod switches;
 
 use std::fmt::Display;
 

@@ -51,10 +51,7 @@ export function Hosting() {
   );
   return (
     <div className="stack">
-      <div className="row spread">
-        <p className="muted grow">{t('hostingHelp')}</p>
-        <Button type="primary" disabled={!query.data} onClick={() => setEditing({})}>{t('addHosting')}</Button>
-      </div>
+      <div><Button type="primary" disabled={!query.data} onClick={() => setEditing({})}>{t('addHosting')}</Button></div>
       <Failure error={remove.error} />
       <Loaded query={query}>{table}</Loaded>
       {editing && <EntryDialog entry={editing.entry} onSave={edited} onClose={() => setEditing(undefined)} />}

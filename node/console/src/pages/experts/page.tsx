@@ -1,5 +1,5 @@
-// The hospitals' expert rosters, and for an administrator their import and the hosting arrangements.
-import { Alert, Button, Input, Select, Tabs } from 'antd';
+// The hospitals' expert rosters, and for an administrator their import.
+import { Alert, Button, Input, Select } from 'antd';
 import { useState } from 'react';
 import { useAbilities } from '../../abilities';
 import type { Schema } from '../../api/client';
@@ -9,10 +9,6 @@ import { DataTable, PAGINATION } from '../../components/table';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { UploadDialog } from '../catalogue/upload';
-import { SitePhone } from '../reception/phone';
-import { Timetable } from '../referrals/timetable';
-import { ScreeningSwitch } from '../screening/panels';
-import { Hosting } from './hosting';
 
 type Roster = Schema['SiteRoster'];
 type Expert = Schema['RosterExpert'];
@@ -34,20 +30,15 @@ export function Experts() {
 
   const summary = ({ name, state, version, approvals_missing: count }: Schema['PolicyOutcome']) =>
     t(state === 'in-force' ? 'nowInForce' : 'nowProposed', { name: term('document', name), version, count });
-  const rosters = (
+  return (
     <div className="stack">
       {may('readings') && !is_observer && <div><Button href="#/teaching">{t('browseTeaching')}</Button></div>}
-      {mayChange && <div><Button onClick={() => setUploading(true)}>{t('uploadRoster')}</Button></div>}
+      {mayChange && <div className="row"><Button onClick={() => setUploading(true)}>{t('uploadRoster')}</Button><a href="#/setup?tab=functions">{t('functionsLink')}</a></div>}
       {outcome && <Alert type="success" showIcon title={<>{summary(outcome)} <a href="#/policies">{t('showProposals')}</a></>} />}
       <Loaded query={query}>{all => <Rosters rosters={all.filter(it => it.experts.length)} />}</Loaded>
       {isUploading && <UploadDialog name="expert-roster" onProposed={proposed} onClose={() => setUploading(false)} />}
     </div>
   );
-  if (!mayChange) return rosters;
-  const phone = { key: 'phone', label: t('criticalPhone'), children: <SitePhone /> };
-  const timetable = { key: 'timetable', label: t('timetable'), children: <Timetable /> };
-  const screening = { key: 'screening', label: t('screening'), children: <ScreeningSwitch /> };
-  return <Tabs items={[{ key: 'rosters', label: t('rosters'), children: rosters }, { key: 'hosting', label: t('hosting'), children: <Hosting /> }, phone, timetable, screening]} />;
 }
 
 function Rosters({ rosters }: { rosters: Roster[] }) {

@@ -6,7 +6,6 @@ import { useAbilities } from '../../abilities';
 import { api, call, type Schema } from '../../api/client';
 import { GradeTag } from '../../components/assessment';
 import { Loaded } from '../../components/feedback';
-import { Field, FormDialog } from '../../components/form';
 import type { Column } from '../../components/table';
 import { formatMinute } from '../../format';
 import { type TextKey, useText } from '../../i18n';
@@ -36,7 +35,7 @@ export function Quarterly() {
           <div className="row">
             <Select className="filter" aria-label={t('quarterChoice')} value={report.quarter} options={options} onChange={setQuarter} />
             <Button onClick={() => window.print()}>{t('print')}</Button>
-            {!is_observer && <Recipient of={report} onChanged={query.refetch} />}
+            {!is_observer && <Recipient of={report} />}
           </div>
           <Sheet of={report} quarter={options.find(it => it.value === report.quarter)?.label ?? report.quarter} />
         </div>
@@ -45,26 +44,13 @@ export function Quarterly() {
   );
 }
 
-function Recipient({ of: { committee, seats }, onChanged }: { of: Report; onChanged: () => Promise<unknown> }) {
+function Recipient({ of: { committee, seats } }: { of: Report }) {
   const { t } = useText();
   const { may } = useAbilities();
-  const [isOpen, setOpen] = useState(false);
-  async function save(body: Schema['CommitteeChoice']) {
-    await call(api.PUT('/quality-reports/committee', { body }));
-    await onChanged();
-    setOpen(false);
-  }
   return (
     <>
-      {may('administration') && <Button onClick={() => setOpen(true)}>{t('committeeSet')}</Button>}
       <p className="muted">{committee ? t('committeeIs', { site: seats[committee] ?? committee }) : t('committeeNone')}</p>
-      {isOpen && (
-        <FormDialog<Schema['CommitteeChoice']> title={t('committeeSet')} submit="confirm" initial={{ committee }} action={save} onCancel={() => setOpen(false)}>
-          <Field name="committee" label="committeeSeat" extra={t('committeeHelp')}>
-            <Select allowClear options={Object.entries(seats).map(([value, label]) => ({ value, label }))} />
-          </Field>
-        </FormDialog>
-      )}
+      {may('administration') && <a href="#/setup?tab=functions">{t('committeeSet')}</a>}
     </>
   );
 }

@@ -29,7 +29,6 @@ export function Timetable() {
     <Loaded query={query}>
       {({ timetable, active, paused, outside }) => (
         <div className="stack">
-          <p className="muted">{t('timetableHelp')}</p>
           {!active && <Notice type="warning" title={t('timetableInactive')} />}
           {paused && <Notice type="warning" title={t('slotPaused')} />}
           {!!outside.length && <Notice type="warning" title={t('timetableOutside')} lines={outside.map(appointmentOf)} />}

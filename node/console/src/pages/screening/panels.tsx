@@ -1,13 +1,13 @@
-// Screening on the requester's pages, and the site's switch.
-import { useMutation, useQuery } from '@tanstack/react-query';
-import { Card, Checkbox } from 'antd';
+// Screening on the requester's pages.
+import { useQuery } from '@tanstack/react-query';
+import { Card } from 'antd';
 import { useAbilities } from '../../abilities';
 import { api, BACKGROUND, call } from '../../api/client';
-import { Failure, Loaded, Notice } from '../../components/feedback';
+import { Notice } from '../../components/feedback';
 import { useEnabled } from '../../enabled';
 import { useText } from '../../i18n';
-import { refreshSession, useSession } from '../../session/state';
-import { ContrastHistory, POLL_MS, SCREENING, useRefresh } from './contrast';
+import { useSession } from '../../session/state';
+import { ContrastHistory, POLL_MS, SCREENING } from './contrast';
 import { SheetView } from './sheet';
 
 /** The patient's contrast history and, unless only that is wanted, the waiting orders. */
@@ -50,20 +50,5 @@ export function ReferralScreening({ id, performer }: { id: string; performer?: s
       {data && <ContrastHistory of={data.history} />}
       {data && (isEnabled || data.answered) && <Card size="small"><SheetView of={data} performer={performer} /></Card>}
     </>
-  );
-}
-
-export function ScreeningSwitch() {
-  const [{ t }, refresh] = [useText(), useRefresh()];
-  const query = useQuery({ queryKey: [SCREENING, 'site'], queryFn: () => call(api.GET('/site/screening')) });
-  const change = useMutation({ mutationFn: (enabled: boolean) => call(api.PUT('/site/screening', { body: { enabled } })).then(refresh).then(refreshSession) });
-  return (
-    <div className="stack tight">
-      <Loaded query={query}>
-        {({ enabled }) => <Checkbox checked={enabled} disabled={change.isPending} onChange={event => change.mutate(event.target.checked)}>{t('screeningSwitch')}</Checkbox>}
-      </Loaded>
-      <p className="muted">{t('screeningSwitchHelp')}</p>
-      <Failure error={change.error} />
-    </div>
   );
 }

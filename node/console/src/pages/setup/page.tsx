@@ -1,16 +1,17 @@
 // The set-up checklist. The node tests each step.
 import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query';
-import { Alert, Button, Card, Tag } from 'antd';
+import { Alert, Button, Card, Tabs, Tag } from 'antd';
 import { type ComponentType, useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { Failure, Loaded } from '../../components/feedback';
 import { useText } from '../../i18n';
+import { useRouteQuery } from '../../route';
 import { useSession } from '../../session/state';
 import { Users } from '../admin/users';
-import { FollowUpSettings } from '../follow_ups/settings';
 import { usePolled } from '../storage/polling';
 import { Contracts } from './contracts';
 import { FederationStep } from './federation';
+import { Functions } from './functions';
 import { SmsGateway } from './sms';
 import { SetupContext } from './state';
 import { BackupStep, DeviceStep, HisStep, HttpsStep, PortalStep, RecognitionStep } from './steps';
@@ -37,16 +38,28 @@ const RETEST_MS = 10_000;
 
 const isDone = (checks: Schema['SetupCheck'][]) => checks.every(it => it.holds || ADVICE.includes(it.condition));
 
+/** `#/setup?tab=functions` opens the second tab. */
 export function Setup() {
+  const { t } = useText();
+  const { is_observer } = useSession();
+  const linked = useRouteQuery().get('tab');
+  if (is_observer) return <Steps />;
+  const tabs = [
+    { key: 'steps', label: t('setupSteps'), children: <div className="stack"><Steps /></div> },
+    { key: 'functions', label: t('functions'), children: <Functions /> },
+  ];
+  return <Tabs key={linked} defaultActiveKey={linked ?? undefined} items={tabs} />;
+}
+
+function Steps() {
   const { t, term } = useText();
-  const { is_shared, is_host, is_observer } = useSession();
-  if (!is_shared) return <><Checklist />{!is_observer && <FollowUpSettings />}</>;
+  const { is_shared, is_host } = useSession();
+  if (!is_shared) return <Checklist />;
   return (
     <>
       <p className="muted">{t(is_host ? 'setupSharedHost' : 'setupShared')}</p>
       {is_host && <Checklist />}
       <Card size="small" title={term('setupStep', 'contracts')}><div className="stack"><Contracts /></div></Card>
-      <FollowUpSettings />
     </>
   );
 }

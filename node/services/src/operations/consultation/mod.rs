@@ -347,7 +347,7 @@ impl Operations {
         ];
         let warning =
             |(count, what)| (count > 0).then(|| message!("{count} {what}; see `tessera consult list` or the console"));
-        let unhosted = |site| message!("the site {site} has no hosting after the restore: set it on the Experts page");
+        let unhosted = |site| message!("the site {site} has no hosting after the restore: set it on the Set-up page");
         counts
             .into_iter()
             .filter_map(warning)
