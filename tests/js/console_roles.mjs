@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { button, field, search, see } from './console_driver.mjs';
 import { DESKTOP, driveDemo, link, newTab, PHONE, study } from './demo_driver.mjs';
+import { inFirstScreen } from './first_screen.mjs';
 import * as clinical from './tasks_clinical.mjs';
 import * as offices from './tasks_offices.mjs';
 
@@ -25,16 +26,25 @@ assert(shots, 'usage: node console_roles.mjs DEMO_OUTPUT_FILE SCREENSHOT_DIR [pa
 const demo = await driveDemo(readFileSync(outputFile, 'utf8'), shots);
 const { check, role } = demo;
 
+/** The first screen says what Tessera is, and has every step of the three tours. The roles are below them. */
+async function toursComeFirst(page, introduction, titles) {
+  assert.deepEqual(await page.locator('.tour h3').allInnerTexts(), titles);
+  await inFirstScreen(page.getByText(introduction), ...(await page.locator('.tour').locator('h3, li, button').all()));
+  assert.equal(await page.locator('.tour, article').first().getAttribute('id'), 'retrieval');
+}
+
 async function pageOfRoles() {
   const page = await demo.openTour();
   const cards = async () => (await page.getByRole('article').allInnerTexts()).join('\n');
   await see(page, '值班专家');
+  await toursComeFirst(page, '医联体内的医学影像共享系统', ['跨院调阅', '检查互认', '远程会诊']);
   assert.doesNotMatch(await cards(), /[a-z{}[\]]/);
-  const offered = await page.locator('form').evaluateAll(forms => forms.map(it => it.getAttribute('action')));
+  const offered = await page.locator('article form').evaluateAll(forms => forms.map(it => it.getAttribute('action')));
   assert.deepEqual(offered.sort(), demo.accounts.map(it => `${it.path}?zh`).sort(), 'every account is on a card');
   await check(page, 'demo-zh');
   await button(page, 'English').click();
   assert.doesNotMatch((await cards()).replace('示例质控医师', ''), /\p{sc=Han}|[{}[\]]|undefined/u);
+  await toursComeFirst(page, 'shares medical images', ['Find images at other hospitals', 'Recognise a recent study', 'Read for another hospital']);
   await page.setViewportSize(PHONE.viewport);
   await page.getByText('User names and passwords').click();
   await check(page, 'demo-en-phone');
@@ -132,5 +142,6 @@ await demo.run(part === 'pages' ? [everyPageInChinese] : [
   role('hospital-b/assessor', [offices.lookUp('查检查项目', '头颅CT平扫'), offices.lookUp('机构名录', /测试县人民医院/), offices.lookUp('会诊专家', '测试主任医师')]),
   role('hospital-a/security', [offices.readRules, offices.addUser, offices.disableUser]),
   role('hospital-b/admin', [offices.lookUp('检查系统运行', '其他节点'), offices.lookUp('检查备份', '尚未设置定时备份'), offices.addUserAcrossSessions, offices.agreeOnContract, offices.changePolicy]),
+  role('hospital-a/admin', [offices.switchAllSites]),
   role('regulator/regulator', [offices.followFinding, offices.compareHospitals, offices.issueMonthlyReport]),
 ]);

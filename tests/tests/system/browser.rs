@@ -562,7 +562,7 @@ fn every_code_and_message_of_the_server_has_both_translations() {
 }
 
 /// `tests/js/console_roles.mjs` follows what the demo prints, with each of its sign-ins.
-/// `tests/js/console_launch.mjs` goes from its sample HIS to a copied citation in three clicks.
+/// `tests/js/console_launch.mjs` follows its three tours, of which one reaches a copied citation in three clicks.
 #[test]
 fn every_role_of_the_demo_does_its_work_in_the_console() {
     let scratch = Scratch::new();

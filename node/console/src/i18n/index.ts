@@ -61,10 +61,12 @@ export function setLanguage(language: Language) {
 }
 
 // A link may choose the language.
-const linked = /^\?language=(en|zh)$/.exec(window.location.search)?.[1];
-if (linked) {
-  setLanguage(linked as Language);
-  window.history.replaceState(null, '', window.location.pathname + window.location.hash);
+const address = new URL(window.location.href);
+const linked = address.searchParams.get('language');
+if (linked === 'en' || linked === 'zh') {
+  setLanguage(linked);
+  address.searchParams.delete('language');
+  window.history.replaceState(null, '', address);
 }
 
 function subscribe(changed: () => void) {

@@ -71,9 +71,17 @@ impl Session {
         Ok(serde_json::from_slice(self.send(Method::GET, path, String::new()).await?.body())?)
     }
 
-    /// An answer without content is `()`.
     pub async fn post<R: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> anyhow::Result<R> {
-        let answer = self.send(Method::POST, path, serde_json::to_string(body)?).await?.into_body();
+        self.change(Method::POST, path, serde_json::to_string(body)?).await
+    }
+
+    pub async fn put<R: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> anyhow::Result<R> {
+        self.change(Method::PUT, path, serde_json::to_string(body)?).await
+    }
+
+    /// An answer without content is `()`.
+    async fn change<R: DeserializeOwned>(&self, method: Method, path: &str, body: String) -> anyhow::Result<R> {
+        let answer = self.send(method, path, body).await?.into_body();
         Ok(serde_json::from_slice(if answer.is_empty() { b"null" } else { &answer })?)
     }
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use tessera_api as api;
 use tessera_api::consultation::HostingEntry;
-use tessera_api::reception::{BookingState, Bookings, SitePhone};
+use tessera_api::reception::{Booking, BookingState, Bookings, SitePhone};
 use tessera_api::users::NewUser;
 use tessera_base::home::Home;
 use tessera_base::password::random_password;
@@ -15,6 +15,8 @@ use tessera_base::password::random_password;
 use super::account::{Account, Session};
 use super::agreements::contract_among;
 use super::federation::Federation;
+use super::functions::book_slot;
+use super::new_reports::{self, SAMPLES, Sample};
 use super::recognition::ORDER;
 use super::scans::booked_slices;
 use super::story::{A, B};
@@ -22,8 +24,10 @@ use super::story::{A, B};
 /// Long enough to try a correction.
 const SCAN_DELAY: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The patient whose CT the tour of a consultation reports.
+pub const TOUR_PATIENT: &str = "测试患者东";
 /// A patient of each township, so that the readers have work.
-const WAITING: [(&str, &str); 2] = [("测试患者东", "routine"), ("测试患者西", "urgent")];
+const WAITING: [(&str, &str); 2] = [(TOUR_PATIENT, "routine"), ("测试患者西", "urgent")];
 
 pub struct Township {
     pub site: &'static str,
@@ -64,39 +68,104 @@ pub fn add_sites(federation: &Federation) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Puts hosting in force and starts the scanners. Returns each site with its doctor.
-pub async fn prepare(federation: &Federation) -> anyhow::Result<Vec<(&'static str, Account)>> {
-    let (county, mut doctors) = (federation.members[A].name, Vec::new());
+/// The sessions of a township's doctor and of its scanner.
+struct Clinic {
+    township: &'static Township,
+    doctor: Session,
+    scanner: Session,
+}
+
+impl Clinic {
+    /// Registers a chest CT, whose images arrive at once. `booking` has the patient and the history.
+    async fn examine(&self, mut booking: Value) -> anyhow::Result<Booking> {
+        booking["item"] = "CT-CHEST".into();
+        booking["clinician"] = self.township.doctor.into();
+        let booking = self.doctor.post("/bookings", &booking).await?;
+        self.scan(&booking).await?;
+        Ok(booking)
+    }
+
+    async fn scan(&self, booking: &Booking) -> anyhow::Result<()> {
+        for file in booked_slices(booking, self.township.issuer, self.township.name)? {
+            self.scanner.store(file).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends generated images for each chest CT that the visitor registers.
+    async fn run_scanner(&self) -> anyhow::Result<()> {
+        let mut waiting = BTreeMap::<String, Instant>::new();
+        loop {
+            let Bookings { mut items, .. } = self.scanner.get::<Bookings>("/bookings").await?;
+            items.retain(|it| it.state == BookingState::Scheduled && it.procedure == ORDER);
+            for booking in items {
+                if waiting.entry(booking.accession.clone()).or_insert_with(Instant::now).elapsed() >= SCAN_DELAY {
+                    waiting.remove(&booking.accession);
+                    self.scan(&booking).await?;
+                }
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Leaves the doctor new reports, which `reader` signs, and an appointment at the county hospital.
+    async fn leave_reports(&self, federation: &Federation, reader: &Session) -> anyhow::Result<()> {
+        let mut bookings = Vec::new();
+        for Sample { name, sex, birth_date, history, .. } in SAMPLES {
+            let booking = json!({"name": name, "sex": sex, "birth_date": birth_date, "history": history});
+            bookings.push(self.examine(booking).await?);
+        }
+        for (booking, sample) in bookings.iter().zip(&SAMPLES) {
+            new_reports::read(reader, &self.doctor, booking, sample).await?;
+        }
+        book_slot(federation, &self.doctor, &bookings[0].form.patient).await
+    }
+}
+
+/// Puts hosting in force, leaves work for the doctors and starts the scanners. `reader` may sign for the county.
+/// Returns each site with its doctor.
+pub async fn prepare(federation: &Federation, reader: &Session) -> anyhow::Result<Vec<(&'static str, Account)>> {
+    let county = federation.members[A].name;
     // The city hospital takes the townships' difficult cases.
     contract_among(federation, [B, A], &[county, TOWNSHIPS[0].site, TOWNSHIPS[1].site], "consultation").await?;
-    for (Township { site, name, issuer, doctor, scanner, phone }, (patient, urgency)) in
-        TOWNSHIPS.into_iter().zip(WAITING)
-    {
-        let clinician = account(federation, site, [doctor, "physician", "示例乡镇医师"]).await?;
-        let entry = HostingEntry {
-            provider: county.into(),
-            mode: "whole".into(),
-            modalities: Vec::new(),
-            responsible: doctor.into(),
-        };
-        federation.call(A, api::consultation::set_hosting(Some(site.into()), vec![entry]).by("demo")).await?;
-        let phone = SitePhone { phone: phone.into() };
-        federation.call(A, api::reception::set_site_phone(Some(site.into()), phone).by("demo")).await?;
+    let mut doctors = Vec::new();
+    let mut clinics = Vec::new();
+    for (township, (patient, urgency)) in TOWNSHIPS.iter().zip(WAITING) {
+        let doctor = account(federation, township.site, [township.doctor, "physician", "示例乡镇医师"]).await?;
+        let scanner = account(federation, township.site, [township.scanner, "technologist", "模拟设备"]).await?;
+        host(federation, township).await?;
+        let clinic =
+            Clinic { township, doctor: doctor.sign_in(federation).await?, scanner: scanner.sign_in(federation).await? };
         let booking = json!({
-            "name": patient, "sex": "F", "birth_date": "19600301", "item": "CT-CHEST", "urgency": urgency,
-            "history": "咳嗽一周，伴胸闷。", "clinician": doctor,
+            "name": patient, "sex": "F", "birth_date": "19600301", "urgency": urgency, "history": "咳嗽一周，伴胸闷。",
         });
-        clinician.sign_in(federation).await?.post::<Value>("/bookings", &booking).await?;
-        doctors.push((site, clinician));
-        let session =
-            account(federation, site, [scanner, "technologist", "模拟设备"]).await?.sign_in(federation).await?;
+        clinic.examine(booking).await?;
+        doctors.push((township.site, doctor));
+        clinics.push(clinic);
+    }
+    clinics[0].leave_reports(federation, reader).await?;
+    for clinic in clinics {
         tokio::spawn(async move {
-            if let Err(error) = run_scanner(&session, issuer, name).await {
-                tracing::warn!("the simulated scanner of {site} has stopped: {error:#}");
+            if let Err(error) = clinic.run_scanner().await {
+                tracing::warn!("the simulated scanner of {} has stopped: {error:#}", clinic.township.site);
             }
         });
     }
     Ok(doctors)
+}
+
+/// Has the county hospital read the township's studies.
+async fn host(federation: &Federation, township: &Township) -> anyhow::Result<()> {
+    let site = Some(township.site.to_owned());
+    let entry = HostingEntry {
+        provider: federation.members[A].name.into(),
+        mode: "whole".into(),
+        modalities: Vec::new(),
+        responsible: township.doctor.into(),
+    };
+    federation.call(A, api::consultation::set_hosting(site.clone(), vec![entry]).by("demo")).await?;
+    let phone = SitePhone { phone: township.phone.into() };
+    federation.call(A, api::reception::set_site_phone(site, phone).by("demo")).await.map(drop)
 }
 
 async fn account(
@@ -115,22 +184,4 @@ async fn account(
     };
     federation.call(A, api::users::add_user(user)).await?;
     Ok(Account { node: A, name, role, password })
-}
-
-/// Sends generated images for each registered chest CT.
-async fn run_scanner(session: &Session, issuer: &str, institution: &str) -> anyhow::Result<()> {
-    let mut waiting = BTreeMap::<String, Instant>::new();
-    loop {
-        let Bookings { mut items, .. } = session.get::<Bookings>("/bookings").await?;
-        items.retain(|it| it.state == BookingState::Scheduled && it.procedure == ORDER);
-        for booking in items {
-            if waiting.entry(booking.accession.clone()).or_insert_with(Instant::now).elapsed() >= SCAN_DELAY {
-                waiting.remove(&booking.accession);
-                for file in booked_slices(&booking, issuer, institution)? {
-                    session.store(file).await?;
-                }
-            }
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
 }

@@ -15,7 +15,7 @@ use tessera_dicom::phantom::{PhantomSpec, crosswalk, generate, shared_patient};
 use super::federation::Member;
 
 /// China Standard Time, which the default recognition settings use.
-const UTC_OFFSET_HOURS: i8 = 8;
+pub(super) const UTC_OFFSET_HOURS: i8 = 8;
 
 /// An element's tag and VR in explicit little endian.
 type Header = &'static [u8; 6];

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use anyhow::Context;
 use serde_json::json;
 use tessera_api as api;
 use tessera_api::consent::{
@@ -10,12 +11,13 @@ use tessera_api::consent::{
 use tessera_api::policy::{PolicyDraft, PolicyOutcome, ProposalState};
 use tessera_site::features::policy::AccessSettings;
 
-use super::account::Account;
+use super::account::{Account, Session};
 use super::agreements::{await_replication, contract};
 use super::consultation::leave_unread;
 use super::federation::Federation;
 use super::recognition::leave_undecided;
 use super::story::{A, B, C, REGULATOR};
+use super::{county, functions};
 
 /// Node, user name, role and full name.
 const ACCOUNTS: [(usize, &str, &str, &str); 15] = [
@@ -44,6 +46,8 @@ pub async fn prepare(federation: &mut Federation, root: &Path, mut accounts: Vec
     enact(federation, "access-settings", access).await?;
     enact(federation, "privacy-settings", "strict_privacy = true\nself_declared_budget = 10\n".to_owned()).await?;
     contract(federation, [B, A], "quality-review").await?;
+    functions::switch_on(federation).await?;
+    functions::leave_follow_up(federation, root).await?;
     let undecided = leave_undecided(federation, root).await?;
     let unread = leave_unread(federation, root).await?;
     let [(undecided, undecided_name), (unread, unread_name)] =
@@ -53,10 +57,12 @@ pub async fn prepare(federation: &mut Federation, root: &Path, mut accounts: Vec
         accounts.push(Account::add(federation, (node, user, role), name.to_owned(), title).await?);
     }
     accounts.sort_by_key(|it| it.node);
-    let townships = super::county::prepare(federation).await?;
+    functions::leave_screenings(federation).await?;
+    functions::publish_slots(&at_county(federation, &accounts, "admin").await?).await?;
+    let townships = county::prepare(federation, &at_county(federation, &accounts, "senior").await?).await?;
     let hospitals = accounts.into_iter().map(|it| (federation.members[it.node].name, it));
     let accounts = Vec::from_iter(hospitals.chain(townships));
-    let his = format!("http://{}/", super::his::start(federation, &undecided).await?);
+    let his = format!("http://{}/", super::his::start(federation, &undecided, &unread).await?);
     let [film, consent] = super::film::issue_samples(federation, &patient).await?;
     let [patient, undecided, unread] = [&patient, &undecided, &unread].map(|it| it.trim_start_matches("resident:"));
     println!("\nSign-ins:");
@@ -68,10 +74,15 @@ pub async fn prepare(federation: &mut Federation, root: &Path, mut accounts: Vec
     println!("A generated patient with a new chest CT at Hospital C, {unread_name}: {unread}");
     println!("The sample HIS: {his}");
     let samples = json!({
-        "consenting": patient, "unread": unread, "his": his,
+        "consenting": patient, "unread": unread, "his": his, "waiting": county::TOUR_PATIENT,
         "film": film.url, "film_code": film.code, "consent": consent.url, "consent_code": consent.code,
     });
     super::tour::start(federation, accounts, samples).await
+}
+
+async fn at_county(federation: &Federation, accounts: &[Account], name: &str) -> anyhow::Result<Session> {
+    let account = accounts.iter().find(|account| account.node == A && account.name == name);
+    account.context("the county hospital lacks an account")?.sign_in(federation).await
 }
 
 async fn enact(federation: &Federation, name: &str, text: String) -> anyhow::Result<()> {

@@ -1,4 +1,4 @@
-//! The demo's one address: a page with a card for each role, which signs in and suggests what to try.
+//! The demo's one address: a page with a tour of each of the three jobs, and then a card for each role.
 //!
 //! Only the demo's own process serves it. Its path is random, because the page gives every account to whoever opens it.
 
@@ -18,6 +18,7 @@ use super::federation::Federation;
 
 const PAGE: &str = include_str!("tour.html");
 const CARDS: &str = include_str!("tour.json");
+const TOURS: &str = include_str!("tour_jobs.json");
 const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J";
 
 /// Serves the page until the demo ends, and returns its address. `samples` fill the placeholders of the cards.
@@ -31,7 +32,9 @@ pub async fn start(federation: &Federation, accounts: Vec<(&str, Account)>, samp
         listed.push(json!({"path": path, "hospital": hospital, "name": name, "password": password, "node": node}));
         routes = routes.route(&format!("{root}{path}"), post(move |query: RawQuery| enter(account, node, query)));
     }
-    let data = json!({"cards": serde_json::from_str::<Value>(CARDS)?, "accounts": listed, "samples": samples});
+    let tours: Value = serde_json::from_str(TOURS)?;
+    let cards: Value = serde_json::from_str(CARDS)?;
+    let data = json!({"tours": tours, "cards": cards, "accounts": listed, "samples": samples});
     let page = PAGE.replace("{{data}}", &data.to_string().replace('<', "\\u003c"));
     let routes: Router = routes.route(&root, get(Html(page)));
     let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
@@ -40,9 +43,14 @@ pub async fn start(federation: &Federation, accounts: Vec<(&str, Account)>, samp
     Ok(format!("http://{address}{root}"))
 }
 
+/// The language in which the visitor reads the page.
+pub fn language_of(RawQuery(query): &RawQuery) -> &'static str {
+    if query.as_deref() == Some("en") { "en" } else { "zh" }
+}
+
 /// Signs in with the password and passes the node's cookie on: browsers share cookies between the ports of a host.
-async fn enter(account: Account, node: SocketAddr, RawQuery(language): RawQuery) -> Response {
-    let language = if language.as_deref() == Some("en") { "en" } else { "zh" };
+async fn enter(account: Account, node: SocketAddr, query: RawQuery) -> Response {
+    let language = language_of(&query);
     let console = Redirect::to(&format!("http://{node}/console/?language={language}"));
     match account.sign_in_at(node).await {
         Ok(session) => {
