@@ -24,14 +24,14 @@ impl World {
 }
 
 impl Alliance {
-    fn sign(&self, user: &str, id: &str, impression: &str) {
+    fn conclude(&self, user: &str, id: &str, impression: &str) {
         self.fetch(user, id, self.seen_by(user, id).state.study().uid.as_str()).unwrap();
         self.submit(user, id, Submission { is_confirmed: true, ..report(impression) }).unwrap();
     }
 
     fn reported(&self, study: &str, impression: &str) -> String {
         let id = self.accepted_by("chest", new_case(study, Service::Difficult));
-        self.sign("chest", &id, impression);
+        self.conclude("chest", &id, impression);
         id
     }
 
@@ -65,13 +65,13 @@ impl Alliance {
 fn a_row_quotes_only_the_signed_report_that_was_delivered_and_stands() {
     let alliance = Alliance::new();
     let id = alliance.request(new_case(CHEST, Service::Hosted)).unwrap();
-    alliance.sign("resident", &id, CANCER);
+    alliance.conclude("resident", &id, CANCER);
     assert_eq!(alliance.quote(&id), None, "a preliminary report");
 
     alliance.act("auditor", &id, Step::Decline { reason: "不在院".into() }).unwrap();
     alliance.fetch("chest", &id, CHEST).unwrap();
     alliance.cut_off(&[CLINIC]);
-    alliance.sign("chest", &id, CANCER);
+    alliance.conclude("chest", &id, CANCER);
     assert_eq!(alliance.quote(&id), None, "it has not arrived");
     alliance.cut_off(&[]);
     alliance.settle();
