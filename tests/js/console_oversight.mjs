@@ -39,6 +39,9 @@ async function regulator() {
   await page.getByRole('tooltip').locator('summary').click();
   await see(page.getByRole('tooltip'), /[0-9a-f]{64}/);
 
+  await page.setViewportSize({ width: 1366, height: 768 });
+  const clipped = () => page.locator('.ranking').evaluateAll(all => all.filter(box => box.scrollWidth > box.clientWidth).map(box => box.innerText));
+  await eventually(async () => assert.deepEqual(await clipped(), []));
   await link(ranking, 'hospital-a').click();
   await shows(tile.locator('.amount'), ['2']);
   assert.deepEqual([inAddress(page, 'area'), inAddress(page, 'month')], ['site:hospital-a', overview.month]);

@@ -24,6 +24,8 @@ const ITEM = '胸部CT增强';
 const ADVICE = '建议4周后复查胸部CT平扫';
 const FURTHER = '建议增强CT进一步检查';
 const WARNINGS = ['有对比剂不良反应史', '肾功能异常'];
+const LAPTOP = { width: 1366, height: 768 };
+const LOW_EGFR = /肾功能异常：肾小球滤过率 25（\d{4}-\d\d-\d\d 填写）/;
 const PERFORMED = new RegExp(`复查日期 ${repeated} · .*city`);
 const IMPRESSION = '右肺上叶结节，考虑炎性。';
 const EARLIER = `上次报告（检查日期 ${examined}）：${IMPRESSION}`;
@@ -31,7 +33,7 @@ const GROWN = '右肺上叶结节较前增大。';
 
 async function onSmallScreen(name) {
   const page = await signIn(name);
-  await page.setViewportSize({ width: 1366, height: 768 });
+  await page.setViewportSize(LAPTOP);
   return page;
 }
 
@@ -118,10 +120,11 @@ async function addAtDesk(page, accession) {
   for (const text of ['传染病: 无', '正在服用二甲双胍: 有', ...WARNINGS]) await see(page, text);
 }
 
-/** The desk asks while it registers another patient. */
+/** The desk asks while it registers another patient. A low eGFR warns before the click, and stays in view afterwards. */
 async function registerWithAnswers(page) {
   const asked = label => page.getByRole('region', { name: '检查前筛查', exact: true }).locator('.ant-form-item').filter({ hasText: label });
   await closeDialog(page);
+  await page.setViewportSize(LAPTOP);
   await go(page, '检查登记');
   await field(page, '身份证号').fill('11010519491231002X');
   await field(page, '姓名').fill('测试王芳');
@@ -130,11 +133,31 @@ async function registerWithAnswers(page) {
   await choose(page, '开单医师', '测试主治');
   await field(page, '病史及检查目的').fill('咳嗽两周。');
   await tick(asked('哮喘'), '有');
+  await field(page, '肾小球滤过率').fill('25');
+  await inFirstScreen(page.getByText('肾功能异常'), button(page, '登记'));
   await screenshot(page, shots, 'pathway-registration');
   await button(page, '登记').click();
-  for (const text of ['有哮喘', /尚未填写：.*甲亢$/]) await see(page, text);
+
+  const last = page.getByRole('region', { name: '上一条登记', exact: true });
+  await see(last, '有哮喘');
   await field(page, '姓名').fill('测试下一位');
-  await page.getByText('有哮喘').waitFor({ state: 'hidden' });
+  await inFirstScreen(last.getByText(`测试王芳 · ${ITEM}`), last.getByText(LOW_EGFR));
+  await see(row(page, '测试王芳'), LOW_EGFR);
+  await screenshot(page, shots, 'pathway-registered');
+  await button(last, '筛查与知情同意书').click();
+  await see(dialog(page), /尚未填写：.*甲亢$/);
+  await closeDialog(page);
+}
+
+/** Both of the technologist's lists begin with that patient. */
+async function seeDanger(page) {
+  await page.setViewportSize(LAPTOP);
+  await page.goto(new URL('#/home', page.url()).href);
+  await page.reload();
+  await inFirstScreen(page.locator('.tasks > li').first().filter({ hasText: '测试王芳' }).getByText(LOW_EGFR));
+  await screenshot(page, shots, 'pathway-danger');
+  await go(page, '检查前筛查');
+  await inFirstScreen(page.locator('.ant-table-row').first().filter({ hasText: '测试王芳' }).getByText(LOW_EGFR));
 }
 
 async function booking() {
@@ -152,6 +175,7 @@ async function booking() {
   await button(technologist, '填写记录').click();
   await see(dialog(technologist), /登记员补充.*测试登记员/);
   await screenshot(technologist, shots, 'pathway-versions');
+  await seeDanger(technologist);
   await township.reload();
   for (const text of ['患者有对比剂不良反应记录', '碘克沙醇 60 毫升']) await see(township, text);
   await driver.capture(township, 'pathway-referral');

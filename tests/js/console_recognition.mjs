@@ -9,6 +9,7 @@ import { eventually } from './chromium.mjs';
 import {
   button, chooseFile, confirmed, dialog, downloaded, enterCredentials, field, fieldError, go, menuCount, row, search, see, startDriver, studyMenu, submit, tab,
 } from './console_driver.mjs';
+import { inFirstScreen } from './first_screen.mjs';
 
 const [setupFile, shots, chosen] = process.argv.slice(2);
 assert(chosen, 'usage: node console_recognition.mjs SETUP SCREENSHOT_DIR WALK,...');
@@ -17,6 +18,7 @@ const driver = await startDriver(shots, [patient]);
 const { captureBoth, openViewer } = driver;
 
 const [EN, ZH] = ['en-GB', 'zh-CN'];
+const LAPTOP = { width: 1366, height: 768 };
 const STRANGER = '110105198001010032';
 const PDF = '%PDF-1.4\n1 0 obj\n<< /Type /Catalog >>\nendobj\ntrailer\n<< /Root 1 0 R >>\n%%EOF\n';
 
@@ -51,11 +53,24 @@ async function figuresBefore() {
   await eventually(async () => assert.equal(await figure(own, 'Acceptance rate'), '— 0 / 0'));
 }
 
+/** After a reload, the offer waits for its assumption. */
+async function reloadAssumedMeaning(page) {
+  let hold;
+  const held = new Promise(resolve => (hold = resolve));
+  await page.route('**/meaning', hold, { times: 1 });
+  await page.reload();
+  const route = await held;
+  assert.doesNotMatch(await check(page).innerText(), /can be accepted/);
+  await route.continue();
+  await see(check(page), 'The order “胸部CT” was checked as CT chest without contrast');
+}
+
 async function ordersWithoutPrompt(page) {
   await order(page, '胸部CT;;岩尖CT平扫,数字影像服务费');
   await see(check(page), 'The order “胸部CT” was checked as CT chest without contrast');
   await button(page, 'Accept as CT chest without contrast').waitFor();
   await captureBoth(page, 'assumed-meaning');
+  await reloadAssumedMeaning(page);
   await button(page, 'Another item').click();
   await eventually(async () => assert.equal(await button(page, 'Another item').count(), 0));
   await order(page, '胸部CT;;岩尖CT平扫,数字影像服务费');
@@ -206,6 +221,28 @@ async function outdatedCopy() {
   await see(preview(page).locator('[data-section=impression]'), '未见异常。');
   await button(page, 'Accept').click({ trial: true });
   await openViewer(page, button(page, 'Open images'), 'refreshed-viewer');
+  await registerRecognisable(page);
+}
+
+/** The doctor finds the patient by number and registers a head CT, which leads to its prompt. */
+async function registerRecognisable(page) {
+  await page.setViewportSize(LAPTOP);
+  await go(page, 'Registration');
+  await button(page, 'Find a returning patient').click();
+  await field(page, 'Name or patient ID').fill('P1');
+  await field(page, 'Name or patient ID').press('Enter');
+  await row(dialog(page), 'P1').getByRole('button').click();
+  await field(page, 'Examination').fill('CT-HEAD');
+  await page.locator('.ant-select-item-option').getByText('CT head without contrast', { exact: true }).click();
+  await field(page, 'History and purpose').fill('头痛三天');
+  await button(page, 'Register').click();
+  const offer = page.getByText('A recent study can be accepted in place of: CT head without contrast');
+  await inFirstScreen(offer, preview(page).getByText('未见异常。'), button(page, 'Accept'), button(page, 'Repeat the examination'));
+  await button(page, 'Back to the list').click();
+  await inFirstScreen(page.getByText('has a recent study that can be recognised'), button(page, 'View and decide'));
+  await captureBoth(page, 'registered');
+  await (await studyMenu(row(page, '头颅CT平扫'), 'Cancel registration')).click();
+  await submit(page, 'Confirm');
 }
 
 async function repeatWithoutCore() {
@@ -227,7 +264,9 @@ async function repeatWithoutCore() {
   await decisions(page).waitFor({ state: 'hidden' });
   await order(page, '胸部CT平扫');
   await see(check(page), '无法确定是否有可互认的结果');
-  await see(check(page), '以下情况未能查明');
+  const [unknown, ...others] = await check(page).getByRole('alert').allInnerTexts();
+  assert.match(unknown, /联盟/, 'the notice names its cause');
+  assert.deepEqual(others, []);
   await captureBoth(page, 'cut-off');
 }
 

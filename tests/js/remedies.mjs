@@ -1,4 +1,4 @@
-// Checks the steps that the console offers after a refusal, and what the walks reject on a Chinese page: `node remedies.mjs`.
+// Checks the study that a patient's page opens, the steps that it offers after a refusal, and what the walks reject on a Chinese page: `node remedies.mjs`.
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -10,10 +10,10 @@ import { faultIn } from './english.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
-const stdin = { contents: "export * from './pages/patients/remedies'; export * from './pages/patients/care'; export * from './i18n/terms';", resolveDir: join(root, 'node/console/src') };
+const stdin = { contents: "export * from './pages/patients/remedies'; export * from './pages/patients/care'; export * from './pages/patients/relevant'; export * from './i18n/terms';", resolveDir: join(root, 'node/console/src') };
 const alias = { catalogue: join(root, 'federation/site/messages') };
 const [bundle] = createRequire(join(cache, 'console/'))('esbuild').buildSync({ stdin, alias, nodePaths: [join(cache, 'console/node_modules')], bundle: true, format: 'esm', write: false }).outputFiles;
-const { REMEDIES_BY_CODE, TERMS, isNotShared, remediesFor, wouldEncounterHelp } = await import(`data:text/javascript,${encodeURIComponent(bundle.text)}`);
+const { REMEDIES_BY_CODE, TERMS, isNotShared, isUnreachable, mostRelevant, remediesFor, wouldEncounterHelp } = await import(`data:text/javascript,${encodeURIComponent(bundle.text)}`);
 const catalogue = ['errors', 'messages'].map(name => readFileSync(join(root, `federation/site/messages/${name}.txt`), 'utf8')).join('\n');
 const isKnown = code => code in TERMS.reason || catalogue.includes(`\n${code} | `);
 
@@ -61,6 +61,23 @@ const studies = [{ site: 'a', study_uid: '1', not_shared: true }, { site: 'a', s
 const care = { studies, hasEncounterAccess: true, purpose: 'treatment' };
 assert.deepEqual(['1', '2', '3', undefined].map(uid => isNotShared(care, { site: 'a', uid })), [true, false, false, false]);
 assert.deepEqual(['a', 'b'].map(site => wouldEncounterHelp(care, { site })), [true, false]);
+
+const failedBy = code => ({ code: 'disclosure.transfer_failed', coded_message: { parameters: [{ code, parameters: [] }] } });
+for (const [cause, expected] of [['access.holder_cannot_reached', true], ['access.timed_out_waiting_for', true], ['access.opted_out', false]]) {
+  assert(isKnown(cause), cause);
+  assert.equal(isUnreachable(failedBy(cause)), expected, cause);
+}
+
+const listed = (site, study_date, more) => ({ site, study_date, study_uid: site, record: site, modalities: ['CT'], assessment: { items: [{}] }, ...more });
+const reported = listed('old', '2025-01-01', { modalities: ['CT', 'SR'] });
+for (const [newest, absent, expected] of [
+  [{}, [], 'new'],
+  [{ not_shared: true }, [], 'old'],
+  [{ needs_consent: true }, [], 'old'],
+  [{ needs_consent: true }, ['old'], 'new'],
+  [{}, ['new'], 'old'],
+  [{ copy_here: true }, ['new'], 'new'],
+]) assert.equal(mostRelevant([reported, listed('new', '2026-01-01', newest)], [], [], absent).site, expected, JSON.stringify([newest, absent]));
 
 assert.deepEqual(Object.keys(TERMS.reason).filter(it => !REMEDIES_BY_CODE.has(it)), [], 'every reason has its row in remedies.ts');
 assert.deepEqual([...REMEDIES_BY_CODE.keys()].filter(it => !isKnown(it)), [], 'remedies.ts has only codes that exist');

@@ -22,7 +22,10 @@ const THEME = {
     colorPrimary: '#0b6a86', colorPrimaryBg: '#e8f3f6', colorLink: '#0b6a86', colorLinkHover: '#08506a', colorError: '#cf1322', colorErrorHover: '#a8071a',
     colorTextDescription: MUTED, colorTextTertiary: MUTED, colorTextPlaceholder: '#6b7680', fontFamily: 'inherit', motion: false,
   },
-  components: { Tag: { green7: '#237804', gold7: '#874d00', orange7: '#873800' } },
+  components: {
+    Alert: { withDescriptionPadding: '8px 12px', withDescriptionIconSize: 20 },
+    Tag: { green7: '#237804', gold7: '#874d00', orange7: '#873800' },
+  },
 };
 const sessionQueries = newQueryClient();
 

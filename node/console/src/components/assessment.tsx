@@ -25,7 +25,7 @@ export const outsideItem = (study?: WithItems | null) => study?.items.find(item 
 export function OutsideTag({ study }: { study?: WithItems | null }) {
   const { nameOf } = useNames();
   const item = outsideItem(study);
-  return item ? <span className="tag caution">{nameOf(item)}</span> : null;
+  return item ? <span className="tag plain">{nameOf(item)}</span> : null;
 }
 
 export function AssessmentTags({ assessment }: { assessment?: Schema['StudyAssessment'] | null }) {

@@ -10,7 +10,7 @@ export function ClassificationTags({ visibility, marks = [] }: { visibility?: st
   const { term } = useText();
   return (
     <>
-      {visibility && <Tag color={isConcealed(visibility) ? 'orange' : undefined}>{term('visibility', visibility)}</Tag>}
+      {visibility && <Tag color={isConcealed(visibility) ? 'purple' : undefined}>{term('visibility', visibility)}</Tag>}
       {marks.map((mark, index) => <Tag key={index} color="purple">{term('mark', mark)}</Tag>)}
     </>
   );

@@ -4,7 +4,7 @@ import { Notice, Said } from './feedback';
 
 type Line = Schema['Message'];
 
-const isFootnote = (line: Line): boolean => !!line.code?.startsWith('footnote.');
+export const isFootnote = (line: Line): boolean => !!line.code?.startsWith('footnote.');
 
 /** Whether only hospitals in other counties, which do not know the patient, keep the answer from being complete. */
 export const isOnlyRemoteDoubt = (lines: Line[] = []): boolean => lines.some(line => line.code === 'footnote.remote');

@@ -14,8 +14,16 @@ export function useDuration(): (seconds: number) => string {
   };
 }
 
-export function IncompleteTag() {
-  return <span className="tag caution">{useText().t('transferIncomplete')}</span>;
+/** Its holder has not answered yet, so nothing was interrupted. */
+const awaitsHolder = ({ ended, objects_total, error_code }: Transfer) =>
+  !ended && !objects_total && ['disclosure.transfer_failed', 'disclosure.holder_unreachable'].includes(error_code ?? '');
+
+/** It warns only of a study that has stopped arriving. */
+export function IncompleteTag({ transfer }: { transfer?: Transfer }) {
+  const { t } = useText();
+  if (transfer && awaitsHolder(transfer)) return null;
+  const isArriving = transfer?.state === 'running' || transfer?.state === 'queued';
+  return <span className={isArriving ? 'tag plain' : 'tag caution'}>{t('transferIncomplete')}</span>;
 }
 
 /** With `isDetailed`, bytes, rate and compression take the place of the state. */
@@ -23,6 +31,7 @@ export function TransferProgress({ transfer, isDetailed }: { transfer: Transfer;
   const { t, term } = useText();
   const duration = useDuration();
   const { state, objects_total, bytes_done, bytes_total, remaining_s, next_retry_in_s, link_bytes_per_s, compression_ratio } = transfer;
+  if (!isDetailed && awaitsHolder(transfer)) return <p className="muted">{t('transferAwaitsHolder')}</p>;
   const facts = [
     !isDetailed && state !== 'running' && term('transferState', state),
     !!objects_total && t('fetched', { done: transfer.objects_done, total: objects_total }),
@@ -51,5 +60,6 @@ export function Continuing({ study }: { study: string }) {
   // A transfer that ended before the failure says nothing about it: access may have ended since.
   if (transfer.ended) return transfer.id === awaitedId ? <Notice type="success" title={t('transferArrived')} /> : null;
   if (transfer.id !== awaitedId) setAwaitedId(transfer.id);
+  if (awaitsHolder(transfer)) return <TransferProgress transfer={transfer} />;
   return <div className="stack tight"><Notice type="info" title={t('transferContinues')} /><TransferProgress transfer={transfer} /></div>;
 }

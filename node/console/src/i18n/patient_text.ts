@@ -18,6 +18,13 @@ export const PATIENT_TEXT = {
   previewStudy: ['Show', '查看'],
   previewShown: ['Shown', '正在查看'],
   studiesMoved: ['Removed from this history after a withdrawal or a correction of patient identity:', '检查已撤回或患者身份已更正，以下检查已从本列表移除：'],
+  noStudiesYet: ['No study of this patient is registered yet.', '该患者暂无检查记录。'],
+  studiesArriving: ['A new study is arriving, and will appear here by itself.', '新的检查正在接收，完成后会自动显示。'],
+  holderUnreachable: ['{site} cannot be reached at present', '暂时无法连接{site}'],
+  holderUnreachableHelp: [
+    'Its server may be switched off or cut off, so its images and reports cannot be opened. Retry later. If it is urgent, telephone {site}.',
+    '该院的服务器可能已关机或断网，影像和报告暂时无法调阅。请稍后重试；如情况紧急，请致电{site}。',
+  ],
   historyRevised: ['A study has changed since this history was read.', '查询之后，部分检查已有更新。'],
   historyPartlyWatched: ['This history is so long that corrections of its older studies appear only when you refresh it.', '该患者检查较多，较早检查的更正须刷新后才会显示。'],
   refreshHistory: ['Refresh the history', '刷新检查列表'],

@@ -288,6 +288,7 @@ export const TEXT = {
   documentId: ['Number on the document (KIND:NUMBER)', '证件上的号码（类型:号码）'],
   rightPatient: ["The right patient's ID", '正确的患者号'],
   issuer: ['Issuer of the ID', '患者号分配机构'],
+  moveIssuerHelp: ["If it is empty, a study that was uploaded gets this hospital's, and any other keeps the one that its device sent.", '通常不必填写：导入的光盘或文件使用本院的，其他检查沿用设备发来的。'],
   unchanged: ['Unchanged', '不修改'],
   rewriteHelp: [
     'The original images are kept. Copies at other hospitals close. Text inside images and reports is not changed, and exported files are not recalled.',

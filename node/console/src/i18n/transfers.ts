@@ -15,6 +15,7 @@ export const TRANSFER_TEXT = {
   transferMinutes: ['{count} min', '{count} 分钟'],
   transferHours: ['{count} h', '{count} 小时'],
   transferCompressed: ['compressed {ratio}:1', '压缩比 {ratio}:1'],
+  transferAwaitsHolder: ['The images will be fetched as soon as that hospital answers.', '与该院恢复连接后，将自动调取影像。'],
   transferStuck: ['No progress for a long time', '长时间无进展'],
   transferContinues: ['The transfer continues in the background. You can close this and come back later.', '传输将在后台继续，您可以先关闭，稍后再查看。'],
   transferArrived: ['The study has arrived. Retry to open it.', '影像已传输完成，请点击重试打开。'],

@@ -96,7 +96,7 @@ function ReleasedDevices() {
           ['releasedDevices', row => <code>{row.name}</code>],
           ['releasedBy', row => <Person login={row.by} />],
           ['time', row => formatTime(row.since)],
-          ['actions', row => <Button size="small" danger onClick={() => setChosen(row)}>{t('releasedWithdraw')}</Button>],
+          ['actions', row => <Button size="small" onClick={() => setChosen(row)}>{t('releasedWithdraw')}</Button>],
         ]}
       />
       {chosen && (

@@ -56,7 +56,7 @@ function Holds() {
           ['actions', row => (
             <div className="row">
               {row.dispute && <Button size="small" href={caseAddress(row.target, 'evidence')} download>{t('exportDispute')}</Button>}
-              <Button size="small" danger onClick={() => setTask(row)}>{t('holdRelease')}</Button>
+              <Button size="small" onClick={() => setTask(row)}>{t('holdRelease')}</Button>
             </div>
           )],
         ]}

@@ -33,8 +33,8 @@ export function Devices() {
         </Button>
       )}
       <Button size="small" onClick={() => setEditing({ device })}>{t('edit')}</Button>
-      <Popconfirm title={t('askRemoveDevice')} okText={t('confirm')} onConfirm={() => remove.mutate(device.title)}>
-        <Button danger size="small">{t('removeDevice')}</Button>
+      <Popconfirm title={t('askRemoveDevice')} okText={t('confirm')} okButtonProps={{ danger: true }} onConfirm={() => remove.mutate(device.title)}>
+        <Button size="small">{t('removeDevice')}</Button>
       </Popconfirm>
     </div>
   );

@@ -61,8 +61,8 @@ export function Expiries() {
             <div className="row">
               {['contract', 'token'].includes(row.kind) && <Renew key={row.id} action={body => renew(row, body)} />}
               {row.kind === 'contract' && row.state === 'expired' && (
-                <Popconfirm title={t('setupAskEnd')} okText={t('confirm')} onConfirm={() => end.mutate(row.id)}>
-                  <Button danger size="small">{t('setupEnd')}</Button>
+                <Popconfirm title={t('setupAskEnd')} okText={t('confirm')} okButtonProps={{ danger: true }} onConfirm={() => end.mutate(row.id)}>
+                  <Button size="small">{t('setupEnd')}</Button>
                 </Popconfirm>
               )}
             </div>

@@ -70,8 +70,8 @@ function Progress({ devices }: { devices: string[] }) {
       <Notice type="error" title={t('harvestMissing', { device, count })} lines={[t('harvestMissingHelp')]} />
       <Examples uids={examples} />
       <div className="row">
-        <Popconfirm title={t('harvestAskWithdraw')} okText={t('confirm')} onConfirm={() => change.mutate({ device, change: 'withdraw-missing' })}>
-          <Button danger disabled={change.isPending}>{t('harvestWithdraw')}</Button>
+        <Popconfirm title={t('harvestAskWithdraw')} okText={t('confirm')} okButtonProps={{ danger: true }} onConfirm={() => change.mutate({ device, change: 'withdraw-missing' })}>
+          <Button disabled={change.isPending}>{t('harvestWithdraw')}</Button>
         </Popconfirm>
         <Popconfirm title={t('harvestAskKeep')} okText={t('confirm')} onConfirm={() => change.mutate({ device, change: 'keep-missing' })}>
           <Button disabled={change.isPending}>{t('harvestKeep')}</Button>

@@ -55,8 +55,8 @@ function Messages() {
             <div className="row">
               <Button size="small" onClick={() => show.mutate(id)}>{t('view')}</Button>
               <Button size="small" loading={retry.isPending && retry.variables === id} onClick={() => retry.mutate(id)}>{t('retry')}</Button>
-              <Popconfirm title={t('hl7AskDiscard')} okText={t('confirm')} onConfirm={() => discard.mutate(id)}>
-                <Button size="small" danger>{t('discard')}</Button>
+              <Popconfirm title={t('hl7AskDiscard')} okText={t('confirm')} okButtonProps={{ danger: true }} onConfirm={() => discard.mutate(id)}>
+                <Button size="small">{t('discard')}</Button>
               </Popconfirm>
             </div>
           )],

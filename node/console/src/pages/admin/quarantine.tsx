@@ -28,7 +28,7 @@ export function Quarantine() {
     <>
       <div className="row">
         <Button type="primary" disabled={!items.length} onClick={() => setTask('release')}>{t('release')}</Button>
-        <Button danger disabled={!items.length} onClick={() => setTask('discard')}>{t('discard')}</Button>
+        <Button disabled={!items.length} onClick={() => setTask('discard')}>{t('discard')}</Button>
       </div>
       {outcome && (
         <Notice type={outcome.refused.length ? 'warning' : 'success'} title={t('quarantineDone', outcome.title)} lines={outcome.refused} />
@@ -46,7 +46,7 @@ export function Quarantine() {
         ]}
       />
       {task && (
-        <FormDialog title={t(task)} submit={task} action={decide} onCancel={() => setTask(undefined)}>
+        <FormDialog title={t(task)} submit={task} danger={task === 'discard'} action={decide} onCancel={() => setTask(undefined)}>
           <Field name="reason" label="reason" extra={t('selected', { count: items.length })} required><Input /></Field>
         </FormDialog>
       )}

@@ -43,8 +43,8 @@ export function UndeliveredResults() {
           ['actions', ({ id }) => (
             <div className="row">
               <Button size="small" loading={retry.isPending && retry.variables === id} onClick={() => retry.mutate(id)}>{t('retry')}</Button>
-              <Popconfirm title={t('hisAskDiscard')} okText={t('confirm')} onConfirm={() => discard.mutate(id)}>
-                <Button size="small" danger>{t('discard')}</Button>
+              <Popconfirm title={t('hisAskDiscard')} okText={t('confirm')} okButtonProps={{ danger: true }} onConfirm={() => discard.mutate(id)}>
+                <Button size="small">{t('discard')}</Button>
               </Popconfirm>
             </div>
           )],

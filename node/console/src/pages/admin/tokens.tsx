@@ -35,8 +35,8 @@ export function Tokens() {
           ['actions', row => (
             <div className="row">
               <Renew action={body => call(api.POST('/tokens/{id}/renewal', { params: { path: { id: row.id } }, body })).then(() => pages.query.refetch())} />
-              <Popconfirm title={t('askRevokeToken')} okText={t('confirm')} onConfirm={() => revoke.mutate(row.id)}>
-                <Button danger size="small">{t('revoke')}</Button>
+              <Popconfirm title={t('askRevokeToken')} okText={t('confirm')} okButtonProps={{ danger: true }} onConfirm={() => revoke.mutate(row.id)}>
+                <Button size="small">{t('revoke')}</Button>
               </Popconfirm>
             </div>
           )],
@@ -58,7 +58,7 @@ function NewToken({ onCreated, onClose }: { onCreated: () => void; onClose: () =
     <Dialog title={t('createToken')} onClose={onClose}>
       {token ? (
         <div className="stack">
-          <Notice type="warning" title={t('tokenOnce')} />
+          <Notice type="info" title={t('tokenOnce')} />
           <Typography.Text className="secret" copyable>{token.secret}</Typography.Text>
         </div>
       ) : (

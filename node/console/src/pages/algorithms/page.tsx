@@ -31,8 +31,8 @@ export function Algorithms() {
   const actions = ({ id, settings }: Version) => mayChange && (
     <div className="row">
       <Button size="small" onClick={() => setEditing({ settings })}>{t('edit')}</Button>
-      <Popconfirm title={t('aiAskRemove')} okText={t('confirm')} onConfirm={() => remove.mutate(id)}>
-        <Button danger size="small">{t('removeDevice')}</Button>
+      <Popconfirm title={t('aiAskRemove')} okText={t('confirm')} okButtonProps={{ danger: true }} onConfirm={() => remove.mutate(id)}>
+        <Button size="small">{t('removeDevice')}</Button>
       </Popconfirm>
     </div>
   );

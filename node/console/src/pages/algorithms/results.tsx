@@ -72,7 +72,7 @@ function Outcome({ job, task, refresh }: { job: Job; task: Task; refresh: () => 
         {may(decides) && choices.map(([accept, label, question]) => isOpen(accept) && (
           // A new result or patient closes the question.
           <Popconfirm key={`${accept}-${job.results.length}-${job.patient_id}`} title={t(question)} okText={t('confirm')} onConfirm={() => decide.mutate(accept)}>
-            <Button size="small" danger={!accept} disabled={decide.isPending}>{t(label)}</Button>
+            <Button size="small" disabled={decide.isPending}>{t(label)}</Button>
           </Popconfirm>
         ))}
       </div>

@@ -138,8 +138,8 @@ function OwnMappings({ rows, onEdit, onRemoved }: { rows: Local[]; onEdit: (subj
           ['actions', row => (
             <div className="row">
               <Button size="small" onClick={() => onEdit(row)}>{t('edit')}</Button>
-              <Popconfirm title={t('askRemoveMapping')} okText={t('confirm')} onConfirm={() => remove.mutate(row)}>
-                <Button size="small" danger>{t('removeMapping')}</Button>
+              <Popconfirm title={t('askRemoveMapping')} okText={t('confirm')} okButtonProps={{ danger: true }} onConfirm={() => remove.mutate(row)}>
+                <Button size="small">{t('removeMapping')}</Button>
               </Popconfirm>
             </div>
           )],

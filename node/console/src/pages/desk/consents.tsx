@@ -78,8 +78,8 @@ function PatientConsents({ search }: { search: Search }) {
     const { consent, decision } = row;
     const isDenial = decision === 'deny';
     return (
-      <Popconfirm title={t(isDenial ? 'askLift' : 'askRevoke')} okText={t('confirm')} onConfirm={() => revoke.mutate(consent)}>
-        <Button danger size="small" loading={revoke.isPending && revoke.variables === consent}>{t(isDenial ? 'lift' : 'revoke')}</Button>
+      <Popconfirm title={t(isDenial ? 'askLift' : 'askRevoke')} okText={t('confirm')} okButtonProps={{ danger: true }} onConfirm={() => revoke.mutate(consent)}>
+        <Button size="small" loading={revoke.isPending && revoke.variables === consent}>{t(isDenial ? 'lift' : 'revoke')}</Button>
       </Popconfirm>
     );
   }
@@ -94,7 +94,7 @@ function PatientConsents({ search }: { search: Search }) {
             <h2>{search.text}</h2>
             <div className="row">
               {tasks.map((it, index) => <Button key={it} type={index ? 'default' : 'primary'} onClick={() => setTask(it)}>{t(it)}</Button>)}
-              {isDesk && <Button danger onClick={() => setTask('optOut')}>{t('optOut')}</Button>}
+              {isDesk && <Button onClick={() => setTask('optOut')}>{t('optOut')}</Button>}
             </div>
           </div>
           {revoke.isError && problemOf(revoke.error).code === 'input.form_required'

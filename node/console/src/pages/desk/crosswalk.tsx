@@ -124,8 +124,8 @@ function Outcome({ upload, shown, preview, load, isBusy }: State & { upload: Upl
           {t('crosswalkPreview')}
         </Button>
         {remove ? (
-          <Popconfirm title={t('crosswalkAskRemove')} okText={t('confirm')} disabled={!canLoad} onConfirm={() => load.mutate(upload)}>
-            <Button type="primary" danger loading={load.isPending} disabled={!canLoad}>{t('crosswalkRemove')}</Button>
+          <Popconfirm title={t('crosswalkAskRemove')} okText={t('confirm')} okButtonProps={{ danger: true }} disabled={!canLoad} onConfirm={() => load.mutate(upload)}>
+            <Button type="primary" loading={load.isPending} disabled={!canLoad}>{t('crosswalkRemove')}</Button>
           </Popconfirm>
         ) : (
           <Button type="primary" loading={load.isPending} disabled={!canLoad} onClick={() => load.mutate(upload)}>{t('crosswalkLoad')}</Button>

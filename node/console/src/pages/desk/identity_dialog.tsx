@@ -47,7 +47,7 @@ function KeptReports() {
     enabled: !!study,
   });
   async function validator() {
-    if (!data && (await refetch()).data?.length !== 0) throw new Error(t('reportsLoading'));
+    if (study && !data && (await refetch()).data?.length !== 0) throw new Error(t('reportsLoading'));
   }
   const options = data?.map(it => ({
     value: it.sop_instance_uid,
@@ -96,7 +96,7 @@ export function IdentityDialog({ task, onDecided, onClose }: Props) {
       {kind === 'move' && (
         <div className="tiles">
           <Field name="patient_id" label="rightPatient" required><Input /></Field>
-          <Field name="issuer" label="issuer"><Input placeholder={t('unchanged')} /></Field>
+          <Field name="issuer" label="issuer" extra={t('moveIssuerHelp')}><Input /></Field>
         </div>
       )}
       {rewrites && (

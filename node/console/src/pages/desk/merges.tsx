@@ -37,7 +37,7 @@ export function Merges() {
           ['actions', row => (
             <div className="row">
               {row.undone && <Button size="small" onClick={() => setResult(row.undone)}>{t('mergeResult')}</Button>}
-              <Button size="small" danger={!row.undone} onClick={() => setChosen(row)}>{t(row.undone ? 'mergeAllow' : 'mergeUndo')}</Button>
+              <Button size="small" onClick={() => setChosen(row)}>{t(row.undone ? 'mergeAllow' : 'mergeUndo')}</Button>
             </div>
           )],
         ]}
@@ -92,7 +92,7 @@ function Result({ undone, onClose }: { undone: Undone; onClose: () => void }) {
     <Dialog title={t('mergeUndone')} width={720} onClose={onClose}>
       <div className="stack">
         <p className="muted">{[formatTime(undone.time), by, undone.reason].filter(Boolean).join(' · ')}</p>
-        {undone.pending && <Notice type="warning" title={t('mergePending')} />}
+        {undone.pending && <Notice type="info" title={t('mergePending')} />}
         <p>{t('mergeEnded', { grants: undone.ended_grants.length, codes: undone.ended_codes, encounters: undone.ended_encounters })}</p>
         {lists.map(([type, title, lines]) => !!lines.length && <Notice key={title} type={type} title={t(title)} lines={lines} />)}
       </div>

@@ -28,9 +28,9 @@ export function OptOutDialog({ patient, onRecorded, onClose }: Props) {
     onRecorded(await call(api.POST('/consents/opt-outs', { body: { patient, site: to_site } })));
   }
   return (
-    <FormDialog danger title={t('optOut')} submit="confirm" action={record} onCancel={onClose}>
+    <FormDialog title={t('optOut')} submit="confirm" action={record} onCancel={onClose}>
       <div className="form-note"><PatientName patient={patient} /></div>
-      <div className="form-note"><Notice type="warning" title={t('optOutHelp')} /></div>
+      <div className="form-note"><Notice type="info" title={t('optOutHelp')} /></div>
       <OtherSiteField name="to_site" label="excludedSite" placeholder={t('allOtherSites')} extra={t('excludedHelp')} />
     </FormDialog>
   );

@@ -41,8 +41,8 @@ export function Hosting() {
         ['actions', row => (
           <div className="row">
             <Button size="small" onClick={() => setEditing({ entry: row })}>{t('edit')}</Button>
-            <Popconfirm title={t('askEndHosting')} okText={t('confirm')} onConfirm={() => remove.mutate(row)}>
-              <Button size="small" danger disabled={remove.isPending}>{t('removeItem')}</Button>
+            <Popconfirm title={t('askEndHosting')} okText={t('confirm')} okButtonProps={{ danger: true }} onConfirm={() => remove.mutate(row)}>
+              <Button size="small" disabled={remove.isPending}>{t('removeItem')}</Button>
             </Popconfirm>
           </div>
         )],

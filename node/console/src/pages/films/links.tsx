@@ -19,7 +19,7 @@ export const usePortal = (): UseQueryResult<Schema['PortalStatus']> => useQuery(
 export function PortalNote(): ReactNode {
   const { t } = useText();
   const hint = useSetupHint('portalOffHelp');
-  return <Loaded query={usePortal()}>{({ enabled }) => !enabled && <Notice type="warning" title={t('portalOff')} lines={[t(hint)]} />}</Loaded>;
+  return <Loaded query={usePortal()}>{({ enabled }) => !enabled && <Notice type="info" title={t('portalOff')} lines={[t(hint)]} />}</Loaded>;
 }
 
 interface Props {
@@ -32,8 +32,8 @@ export function LinkTable({ query, onReissued }: Props): ReactNode {
   const { t, term } = useText();
   const change = useMutation({ mutationFn: (request: () => Promise<unknown>) => request(), onSettled: () => query.refetch() });
   const action = (label: TextKey, question: TextKey, request: () => Promise<unknown>): ReactNode => (
-    <Popconfirm title={t(question)} okText={t('confirm')} onConfirm={() => change.mutate(request)}>
-      <Button size="small" danger={question === 'askRevokeLink'} disabled={change.isPending}>{t(label)}</Button>
+    <Popconfirm title={t(question)} okText={t('confirm')} okButtonProps={{ danger: question === 'askRevokeLink' }} onConfirm={() => change.mutate(request)}>
+      <Button size="small" disabled={change.isPending}>{t(label)}</Button>
     </Popconfirm>
   );
   const pathOf = (id: string): { params: { path: { id: string } } } => ({ params: { path: { id } } });

@@ -33,7 +33,7 @@ export function Sheet({ issued, patient = '', onDone }: Props): ReactNode {
   const steps: TextKey[] = ['filmScan', 'filmEnter', use];
   return (
     <div className="stack">
-      <Notice type="warning" title={t('sheetOnce')} />
+      <Notice type="info" title={t('sheetOnce')} />
       <section className="slip sheet stack tight">
         <h2>{issued.hospital} · {t(title)}</h2>
         <img alt={t('qrCode')} src={`data:image/svg+xml,${encodeURIComponent(issued.qr_svg)}`} />

@@ -82,7 +82,7 @@ function Overdue({ day: { overdue, total, now } }: { day: Schema['Workload'] }) 
   return (
     <>
       <Failure error={take.error} />
-      {total.overdue > overdue.length && <Notice type="warning" title={t('dayMoreOverdue', { count: overdue.length })} />}
+      {total.overdue > overdue.length && <Notice type="info" title={t('dayMoreOverdue', { count: overdue.length })} />}
       <DataTable
         rows={overdue}
         keyOf={row => row.id}
@@ -90,7 +90,7 @@ function Overdue({ day: { overdue, total, now } }: { day: Schema['Workload'] }) 
         columns={[
           ['study', row => joined(formatModalities(row.modalities), row.number)],
           ['dayRequester', row => row.requester_name],
-          ['dayReader', row => <>{joined(...row.reader_names) || t('dayUntaken')} {row.awaits_material && <span className="tag caution">{t('taskAwaitMaterial')}</span>}</>],
+          ['dayReader', row => <>{joined(...row.reader_names) || t('dayUntaken')} {row.awaits_material && <span className="tag plain">{t('taskAwaitMaterial')}</span>}</>],
           ['timeLimit', row => <Timing of={row} now={Date.parse(now)} />],
           ['actions', action],
         ]}

@@ -2,7 +2,7 @@
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { Said } from '../../components/feedback';
 import { Dialog } from '../../components/form';
-import { formatDate, formatTime } from '../../format';
+import { formatDate, formatName, formatTime } from '../../format';
 import { shownId, useText } from '../../i18n';
 import { AlgorithmCard } from '../algorithms/results';
 import { MappingDialog } from '../catalogue/mapping_dialog';
@@ -10,6 +10,7 @@ import { studyOf } from '../consultation/summary';
 import { AdvisoryDecision } from '../copy_advisories';
 import { SeriesReview } from '../copy_review';
 import { IssueDialog, issueKind } from '../desk/identity';
+import { plainId } from '../patients/person';
 import { type Assignment, needsRectification, titleOf } from '../peer_review/assignment';
 import { Incoming } from '../peer_review/incoming';
 import { Outgoing } from '../peer_review/outgoing';
@@ -17,26 +18,44 @@ import { StudyDialog, useFindingText } from '../quality/study';
 import { type Booking, wordsOf } from '../reception/list';
 import { OpenedBooking } from '../reception/opened';
 import { ReportRows } from '../report_data/rows';
+import { AlertTags, hasDanger } from '../screening/alert';
+import { SheetDialog } from '../screening/page';
 import { Captures } from '../upload/captures';
 import { hasMore, joined, patientIn, POLLED, type Source, type Task, useList, type Work } from './work';
 
 const FIRST = { params: { query: { limit: 20 } }, ...BACKGROUND };
 
+const useBookingList = () => useList('bookings', () => call(api.GET('/bookings', BACKGROUND)), POLLED);
+
 function useBookings(): Work {
   const { t, term } = useText();
-  const query = useList('bookings', () => call(api.GET('/bookings', BACKGROUND)), POLLED);
+  const query = useBookingList();
   const isDue = ({ state, form }: Booking) => state === 'scheduled' && (!form.date || formatDate(form.date) <= formatTime(Date.now()));
   const tasks = query.data?.items.filter(it => it.has_unmatched_study || isDue(it)).map((it): Task => {
     const { urgency = 'routine' } = it.form;
     return {
-      id: it.accession, rank: urgency === 'emergency' ? urgency : urgency === 'urgent' || it.has_unmatched_study ? 'urgent' : 'routine',
+      id: it.accession, rank: urgency === 'emergency' || hasDanger(it.alert) ? 'emergency' : urgency === 'urgent' || it.has_unmatched_study ? 'urgent' : 'routine',
       title: t(it.has_unmatched_study ? 'bookingUnmatched' : 'taskBooking'), subject: joined(wordsOf(it).name, it.patient_id),
       detail: joined(it.procedure, it.accession), since: it.registered, verb: 'view',
-      tags: urgency !== 'routine' && <span className="tag alarm">{term('urgency', urgency)}</span>,
+      tags: <>{urgency !== 'routine' && <span className="tag alarm">{term('urgency', urgency)}</span>}<AlertTags of={it.alert} /></>,
       open: { dialog: close => <Dialog title={it.procedure} width={1100} onClose={close}><div className="stack"><OpenedBooking of={it} /></div></Dialog> },
     };
   });
   return { query, tasks, isCut: query.data?.truncated };
+}
+
+/** Today's waiting orders that may harm their patients. Registrations have their own rows. */
+function useDangers(): Work {
+  const { t } = useText();
+  const query = useList('screenings', () => call(api.POST('/screenings/search', { body: {}, ...BACKGROUND })), POLLED);
+  const registered = new Set(useBookingList().data?.items.map(booking => booking.accession));
+  const endangered = query.data?.items.filter(sheet => sheet.state === 'scheduled' && hasDanger(sheet.alert) && !registered.has(sheet.accession ?? ''));
+  const tasks = endangered?.map((sheet): Task => ({
+    id: sheet.id, rank: 'emergency', title: t('screeningTask'), subject: joined(formatName(sheet.person.name), plainId(sheet.patient)),
+    detail: joined(sheet.examination, sheet.accession), tags: <AlertTags of={sheet.alert} />, verb: 'screeningOpen',
+    open: { dialog: close => <SheetDialog id={sheet.id} onClose={close} /> },
+  }));
+  return { query, tasks };
 }
 
 function useIdentities(): Work {
@@ -146,6 +165,7 @@ function useCopyAdvisories(): Work {
 
 export const STUDIES: Source[] = [
   { page: 'reception', roles: ['nurse', 'technologist', 'registrar'], useWork: useBookings },
+  { page: 'screening', roles: ['nurse', 'technologist'], useWork: useDangers },
   { page: 'identity', useWork: useIdentities },
   { page: 'captures', roles: ['technologist', 'registrar'], useWork: useCaptures },
   { page: 'quality', roles: ['technologist', 'quality-reviewer'], useWork: useFailedStudies },

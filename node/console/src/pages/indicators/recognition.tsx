@@ -61,7 +61,7 @@ export function RecognitionFigures({ scope, recognition, reasons, site_names, si
   return (
     <div className="stack">
       {scope === 'federation' && (
-        <Alert type="warning" showIcon title={t('countsFirstDecisions')} action={may('statistics') && <Button href="#/oversight">{t('oversight')}</Button>} />
+        <Alert type="info" showIcon title={t('countsFirstDecisions')} action={may('statistics') && <Button href="#/oversight">{t('oversight')}</Button>} />
       )}
       <div className="row">{filters.controls}<ExportAll table="recognition" /></div>
       <Totals rows={shown} measures={totals} />

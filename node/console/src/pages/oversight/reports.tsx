@@ -72,7 +72,7 @@ function NewReport({ onIssued }: { onIssued: () => Promise<unknown> }) {
         <FormDialog title={t('monthlyIssue')} submit="confirm" action={issue} onCancel={() => setOpen(false)}>
           <div className="stack form-note">
             <p>{t('monthlyConfirm', { area: name[language], month: formatMonth(month, language) })}</p>
-            {month === last_month && <Notice type="warning" title={t('oversightRunning')} />}
+            {month === last_month && <Notice type="info" title={t('oversightRunning')} />}
           </div>
         </FormDialog>
       )}
@@ -100,7 +100,7 @@ export function MonthlyReports() {
         keyOf={row => String(row.number)}
         columns={[
           ['monthlyNumber', row => row.number],
-          ['month', row => <>{formatMonth(row.month, language)} {row.provisional && <span className="tag caution">{t('monthlyProvisional')}</span>}</>],
+          ['month', row => <>{formatMonth(row.month, language)} {row.provisional && <span className="tag plain">{t('monthlyProvisional')}</span>}</>],
           ['oversightArea', row => <p className="narrow">{row.area_name}<span className="muted terms">{t('oversightSites', { count: row.sites })}</span></p>],
           ['oversightFindings', row => row.findings],
           ['monthlyRestatements', row => row.restatements],

@@ -11,6 +11,8 @@ export interface Care {
   visit: string;
   isLaunch: boolean;
   studies: Schema['HistoryStudy'][];
+  /** The history warns that their newest studies are missing, mostly because their nodes are off. */
+  absentSites: string[];
   purpose: string;
   setPurpose: (purpose: string) => void;
   /** The federation has approved encounter access, and the user can have encounters. */

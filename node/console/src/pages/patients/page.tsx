@@ -5,16 +5,16 @@ import { useEffect, useId, useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, call, problemOf, type Schema } from '../../api/client';
 import { DEFAULT_TERMS } from '../../components/consent_fields';
-import { DoubtWarning, Footnotes } from '../../components/doubts';
+import { Footnotes } from '../../components/doubts';
 import { Failure, Notice } from '../../components/feedback';
 import { useEnabled } from '../../enabled';
-import { formatId, formatTime } from '../../format';
+import { formatId } from '../../format';
 import { useText } from '../../i18n';
 import { BreakGlassDialog, type Step } from '../break_glass/dialog';
 import { Decisions } from '../recognition/decision';
 import { OrderCheck } from '../recognition/order_check';
 import { type Orders, useOrders } from '../recognition/orders';
-import { PatientScreening } from '../screening/panels';
+import { PatientAlerts, PatientSheets } from '../screening/panels';
 import { type Care, CareContext, useCare } from './care';
 import { EncounterStatement, OpenEncounter } from './encounter';
 import { MovedStudies, useHistoryChanges, useMovedStudies } from './moved';
@@ -22,16 +22,16 @@ import './page.css';
 import { PatientBanner } from './person';
 import { StudyPreview } from './preview';
 import { usePreview } from './preview_state';
+import { absentSites, mostRelevant } from './relevant';
 import { SELF_DECLARED } from './remedies';
 import { SelfDeclaredRefusal } from './self_declared';
-import { asOffered, isSameStudy, mostRelevant, type Study, studyOf } from './studies';
+import { asOffered, isSameStudy, mayOpenUnasked, type Study, studyOf } from './studies';
 import { Timeline } from './timeline';
 import { usePreloadedViewer } from './viewer';
+import { isTold, Warnings } from './warnings';
 
 type History = Schema['History'];
 
-/** An idle core certifies every few seconds. The node's own status warns at the same age. */
-const OUTDATED_MS = 15_000;
 const SLOW_MS = 3000;
 
 interface Props {
@@ -64,13 +64,17 @@ function CareProvider(props: Props) {
     queryKey,
     queryFn: async () => ({ readAt: performance.now(), ...(await call(api.POST('/patients/history', { body: { patient } }))) }),
   });
-  const changes = useHistoryChanges(patient, query.data?.stamp);
+  const changes = useHistoryChanges(patient, query.data);
+  useEffect(() => {
+    if (changes?.added) void query.refetch();
+  }, [changes?.added]);
   const moved = useMovedStudies(query.data?.studies ?? [], query.data?.readAt ?? 0, changes?.removed);
   const care: Care = {
     patient,
     visit,
     isLaunch,
     studies: query.data?.studies.filter(it => !moved.includes(it)) ?? [],
+    absentSites: absentSites(query.data),
     purpose,
     setPurpose,
     hasEncounterAccess: isTreating && !!query.data?.encounter_access,
@@ -91,15 +95,16 @@ function CareProvider(props: Props) {
 }
 
 /** Opens the study that the user chose, or else the most relevant one. A decision moves on to the next prompt's. */
-function useShownStudy(studies: Study[], { prompts, answers, isLoading, setPrompt, typed, again }: Orders, clicked?: Study) {
+function useShownStudy(history: History | undefined, { prompts, answers, isLoading, setPrompt, typed, again }: Orders, clicked?: Study) {
   const { may } = useAbilities();
+  const studies = asOffered(history?.studies ?? [], prompts);
   const [chosen, setChosen] = useState(clicked);
   const [hasLoaded, setLoaded] = useState(false);
   if (!hasLoaded && !isLoading && studies.length) setLoaded(true);
   useEffect(() => {
     if (typed.data) setChosen(undefined);
   }, [typed.data]);
-  const relevant = hasLoaded ? mostRelevant(studies, prompts, answers.flatMap(it => it.check.candidates)) : undefined;
+  const relevant = hasLoaded ? mostRelevant(studies.filter(mayOpenUnasked), prompts, answers.flatMap(it => it.check.candidates), absentSites(history)) : undefined;
   const study = may('images') ? studies.find(it => isSameStudy(it, chosen)) ?? chosen ?? relevant : undefined;
   const offering = may('decisions') ? prompts.filter(prompt => prompt.candidates.some(it => isSameStudy(it, study))) : [];
   return {
@@ -120,7 +125,7 @@ function Workbench(props: Props & { query: UseQueryResult<History>; moved: Study
   // The preview stays on a study that has moved, to show its warning.
   const { studies } = useCare();
   const orders = useOrders(given.length ? given : history?.unchecked_orders ?? [], given.length || linked.length ? linked : history?.prompts ?? []);
-  const { choose, ...showing } = useShownStudy(asOffered(history?.studies ?? [], orders.prompts), orders, props.study);
+  const { choose, ...showing } = useShownStudy(history, orders, props.study);
   const { study, persons } = showing.preview;
   const statements = [
     ...persons.map(person => ({ siteName: study?.site_name ?? '', person })),
@@ -139,37 +144,23 @@ function Workbench(props: Props & { query: UseQueryResult<History>; moved: Study
       <PatientBanner patient={patient} own={history?.person} statements={statements}>
         {history?.encounter && <OpenEncounter encounter={history.encounter} onClosed={onEncounterClosed} />}
       </PatientBanner>
-      {history && <Warnings history={history} />}
-      <PatientScreening patient={patient} />
       <div className={hasOrders ? 'workbench with-orders' : 'workbench'}>
-        {hasOrders && <OrderCheck orders={orders} {...showing} />}
+        <div className="stack tight notices">
+          {history && <Warnings history={history} isIdentityTold={!!history.person && statements.some(({ person }) => person.differs)} />}
+          <PatientAlerts patient={patient} />
+        </div>
+        {hasOrders && <OrderCheck orders={orders} isTold={line => isTold(history, line)} {...showing} />}
         <div className="stack">
           {isSelfDeclared && <SelfDeclaredRefusal error={query.error} retry={query.refetch} hasTriedCode={hasTriedCode} onCodeTried={() => setTriedCode(true)} />}
           {query.error ? !isSelfDeclared && <LookupFailure error={query.error} retry={query.refetch} /> : !history && <Waiting />}
           {study && <StudyPreview key={study.record} study={study} preview={showing.preview} onShow={choose} />}
           <MovedStudies studies={props.moved} isRevised={props.isRevised} isPartlyWatched={props.isPartlyWatched} onRefresh={query.refetch} />
-          {history && <Timeline history={{ ...history, studies }} />}
+          <PatientSheets patient={patient} />
+          {history && <Timeline history={{ ...history, studies }} previewed={study} />}
           <Footnotes lines={history?.coded_missing} />
           <Decisions decisions={[...decided, ...listed].sort((one, other) => other.time.localeCompare(one.time))} />
         </div>
       </div>
-    </>
-  );
-}
-
-/** How far the history can be relied on. */
-function Warnings({ history }: { history: History }) {
-  const { t } = useText();
-  const hints = history?.coded_hints;
-  return (
-    <>
-      {history.names_disagree && <Notice type="error" title={t('namesDisagree')} />}
-      {(history.freshness_ms ?? Infinity) > OUTDATED_MS && (
-        <Notice type="warning" title={t('outdated')} lines={[t('outdatedHelp', { time: formatTime(history.as_of) })]} />
-      )}
-      {history.partial && <Notice type="warning" title={t('partialHistory')} lines={[t('partialHistoryHelp')]} />}
-      {!history.partial && <DoubtWarning title={t('missing')} lines={history.coded_missing} />}
-      {!!hints?.length && <Notice type="info" title={t('hints')} lines={hints} />}
     </>
   );
 }

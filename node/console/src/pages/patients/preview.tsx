@@ -2,6 +2,7 @@
 import { Button, Spin } from 'antd';
 import { useEffect, useState } from 'react';
 import { isIncomplete, useTransferOf } from '../../api/transfers';
+import { ResultTag } from '../../components/assessment';
 import { Notice } from '../../components/feedback';
 import { Dialog } from '../../components/form';
 import { ExaminationLine } from '../../components/report';
@@ -30,10 +31,10 @@ export function StudyPreview({ study, preview, onShow }: Props & { onShow: (othe
   return (
     <section className="patient-panel stack tight" aria-label={t('previewedStudy')}>
       <div>
-        <h2>{name}</h2>
+        <div className="row"><h2>{name}</h2>{study.assessment?.result === 'fail' && <ResultTag result="fail" />}</div>
         <ExaminationLine of={{ date: study.study_date, hospital: study.site_name }}><span className="muted">{persons.slice(0, 1).map(inFull)}</span></ExaminationLine>
       </div>
-      <NewerStudy uid={study.study_uid} history={studies} onShow={onShow} />
+      {!preview.isNewerTold && <NewerStudy uid={study.study_uid} history={studies} onShow={onShow} />}
       {study.identity_in_doubt && <Notice type="warning" title={t('studyInDoubt')} />}
       {study.incomplete && <Notice type="warning" title={t('studyLacksImages')} />}
       {preview.isUnchecked && <Notice type="warning" title={t('reportUnchecked')} />}
@@ -43,7 +44,7 @@ export function StudyPreview({ study, preview, onShow }: Props & { onShow: (othe
           <Notice type="error" title={t('reportClosed')} lines={[term('closed', closed)]} />
           <div><Button onClick={preview.retry}>{t('previewAgain')}</Button></div>
         </>
-      ) : !reports ? !error && <Spin /> : (
+      ) : !reports || (preview.isHolderOff && !reports.length) ? !error && <Spin /> : (
         <div className="preview">
           <StudyReports reports={reports} />
           {!error && <Thumbnails study={study} preview={preview} />}
@@ -54,14 +55,14 @@ export function StudyPreview({ study, preview, onShow }: Props & { onShow: (othe
 }
 
 /** The dialog stays open during a retry, so that a mistyped code can be corrected. */
-function NextSteps({ study, preview: { error, isOutdated, isViewable, retry } }: Props) {
+function NextSteps({ study, preview: { error, isOutdated, isHolderOff, isViewable, retry } }: Props) {
   const { t } = useText();
   const target = useTargets()(study);
   const care = useCare();
   const [refused, setRefused] = useState<Error>();
   // An outdated prompt is no refusal: it needs a new check, and none of the dialog's remedies.
   useEffect(() => setRefused(undefined), [isViewable, isOutdated]);
-  if (error && isConfined(error, care, target)) return <Refusal error={error} source={target} retry={retry} />;
+  if (error && (isHolderOff || isConfined(error, care, target))) return <Refusal error={error} source={target} retry={retry} />;
   return (
     <>
       {error && <RefusalNotice error={error} />}

@@ -8,7 +8,8 @@ import { useTransfersChanged } from '../../api/transfers';
 import { useSession } from '../../session/state';
 import { useClosure } from '../reports/reading';
 import { useCare } from './care';
-import { hasReport, type Study } from './studies';
+import { isUnreachable } from './remedies';
+import { hasReport, isSameStudy, type Study } from './studies';
 
 const THUMBNAILS_MAX = 4;
 
@@ -92,6 +93,9 @@ export function usePreview(study: Study | undefined, prompts: Schema['Prompt'][]
     isUnchecked: ofReports.isError || ofImages.isError,
     error,
     isOutdated,
+    isHolderOff: isUnreachable(problemOf(error)),
+    /** An open prompt warns that this study has a newer one. */
+    isNewerTold: prompts.some(prompt => !prompt.decision && !prompt.performed && prompt.candidates.some(offer => offer.newer && isSameStudy(offer, study))),
     isViewable: images.isSuccess && !closed,
     /** The doctor has what a decision needs. */
     isReady: images.isSuccess && !closed && (!!persons.length || details.isSuccess),

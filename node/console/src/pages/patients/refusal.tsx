@@ -16,7 +16,7 @@ import { useSession } from '../../session/state';
 import { type Care, CareContext, isNotShared, useCare, wouldEncounterHelp } from './care';
 import { EncounterStatement } from './encounter';
 import { LookConfirmation } from './look_confirmation';
-import { causesOf, DENIED_AT, OPTED_OUT, remediesFor, type Remedy, REVOKED_HERE } from './remedies';
+import { causesOf, DENIED_AT, isUnreachable, OPTED_OUT, remediesFor, type Remedy, REVOKED_HERE } from './remedies';
 
 /** Their full sentences ask for a code, where an encounter may do. */
 const SHORTENED = ['grant-ended', 'grant-not-by-patient'];
@@ -55,7 +55,9 @@ export function RefusalNotice({ error }: { error: unknown }) {
     ...refusal.reasons.filter(({ code }) => !code || causesOf(problem).includes(code)).map(sentence),
     ...(refusal.retry_in_s ? [t('retryIn', { seconds: refusal.retry_in_s })] : []),
   ];
-  return <Notice type="warning" title={t('refusedBy', { site: refusal.by })} lines={[...new Map(lines.map(it => [english(it), it])).values()]} />;
+  // That the patient has not been asked yet is the ordinary first step.
+  const isRoutine = hasRemedies && causesOf(problem).every(cause => cause === 'no-basis');
+  return <Notice type={isRoutine ? 'info' : 'warning'} title={t('refusedBy', { site: refusal.by })} lines={[...new Map(lines.map(it => [english(it), it])).values()]} />;
 }
 
 /** The holder's refusal confirms what the history says. */
@@ -78,8 +80,9 @@ export function Refusal({ error, source, retry }: { error: unknown; source: Sour
       </div>
     );
   }
-  const code = remedies.findIndex(it => it === 'code' || it === 'study-code');
   const again = () => retry(care.purpose);
+  if (isUnreachable(problem)) return <Unreachable source={source} retry={again} />;
+  const code = remedies.findIndex(it => it === 'code' || it === 'study-code');
   return (
     <div className="stack steps">
       <RefusalNotice error={error} />
@@ -100,6 +103,16 @@ export function Refusal({ error, source, retry }: { error: unknown; source: Sour
   );
 }
 
+/** It is neutral if the page already warns of that hospital. */
+function Unreachable({ source: { site, siteName }, retry }: { source: Source; retry: () => void }) {
+  const { t } = useText();
+  const { contactOf } = useContacts();
+  const type = useCare().absentSites.includes(site) ? 'info' : 'warning';
+  const help = t('holderUnreachableHelp', { site: contactOf(site, siteName) });
+  const action = <Button type="primary" onClick={retry}>{t('retry')}</Button>;
+  return <Alert type={type} showIcon title={t('holderUnreachable', { site: siteName })} description={help} action={action} />;
+}
+
 /** `retry` is for a cause that somebody else has removed meanwhile. */
 export function LastResort({ site, siteName, isOwn, hasEmergency, retry }: Source & { hasEmergency: boolean; retry?: () => void }) {
   const [{ t }, { contactOf }, { breakGlass }] = [useText(), useContacts(), useCare()];
@@ -110,7 +123,7 @@ export function LastResort({ site, siteName, isOwn, hasEmergency, retry }: Sourc
         {!isOwn && t('lastResort', { site: contactOf(site, siteName) })}
         {retry && <Button type="link" size="small" onClick={retry}>{t('remedyDone')}</Button>}
       </p>
-      {hasEmergency && <div className="row"><Button danger onClick={() => breakGlass(site)}>{t('breakGlass')}</Button><span className="muted">{t('remedyEmergency')}</span></div>}
+      {hasEmergency && <div className="row"><Button onClick={() => breakGlass(site)}>{t('breakGlass')}</Button><span className="muted">{t('remedyEmergency')}</span></div>}
     </div>
   );
 }

@@ -54,6 +54,14 @@ export interface Situation {
   isRestricted?: boolean;
 }
 
+const NO_ANSWER = ['access.holder_cannot_reached', 'access.timed_out_waiting_for'];
+
+/** Whether the holder's node did not answer at all. A transfer gives that only as the cause of its failure. */
+export function isUnreachable({ code, coded_message: coded }: Schema['Problem']): boolean {
+  const saysSo = (message: Schema['Message']): boolean => NO_ANSWER.includes(message.code ?? '') || message.parameters.some(saysSo);
+  return code === 'disclosure.holder_unreachable' || (!!coded && saysSo(coded));
+}
+
 /** A denial takes the place of the missing consent that it looks like. */
 export function causesOf({ code, refusal }: Schema['Problem']): string[] {
   const reasons = refusal?.reasons ?? [];

@@ -38,11 +38,10 @@ export function Patients() {
       <div className="search">
         {search && may('decisions') && <Button size="large" onClick={() => pick('')}>{t('todaysPatients')}</Button>}
         <SearchBox key={picks} label="searchPatient" onSearch={setSearch} onType={text => (entered.current = text)} />
-        {mayBreakGlass && <Button danger size="large" onClick={() => breakGlass(entered.current)}>{t('breakGlass')}</Button>}
+        {mayBreakGlass && <Button size="large" onClick={() => breakGlass(entered.current)}>{t('breakGlass')}</Button>}
       </div>
-      {!search ? <p className="muted">{t('searchHelp')}</p>
-        : isId(search.text) ? <PatientPage key={search.id} patient={search.text} />
-        : <NameMatches search={search} onPick={pick} />}
+      {search && (isId(search.text) ? <PatientPage key={search.id} patient={search.text} /> : <NameMatches search={search} onPick={pick} />)}
+      {!(search && isId(search.text)) && <p className="muted">{t('searchHelp')}</p>}
       {!search && may('decisions') && <TodaysPatients onPick={pick} />}
       {mayBreakGlass && <OwnCases isFolded={!!search} onShow={recorded => setEmergency({ recorded })} />}
       {emergency && <BreakGlassDialog first={emergency} onClose={() => setEmergency(undefined)} />}
@@ -55,20 +54,17 @@ export function NameMatches({ search, onPick }: { search: Search; onPick: (patie
   const body = { name: search.text };
   const pages = usePages(['names', search], params => call(api.POST('/patients/search', { params, body })));
   return (
-    <>
-      <PagedTable
-        pages={pages}
-        columns={[
-          ['patientName', row => (
-            <Button type="link" size="small" onClick={() => onPick(row.patient, row)}>{formatName(row.name) || t('select')}</Button>
-          )],
-          ['sex', row => term('sex', row.sex)],
-          ['birthDate', row => formatDate(row.birth_date)],
-          ['localId', row => row.patient_id],
-          ['lastStudy', row => formatDate(row.last_study_date)],
-        ]}
-      />
-      <p className="muted">{t('searchHelp')}</p>
-    </>
+    <PagedTable
+      pages={pages}
+      columns={[
+        ['patientName', row => (
+          <Button type="link" size="small" onClick={() => onPick(row.patient, row)}>{formatName(row.name) || t('select')}</Button>
+        )],
+        ['sex', row => term('sex', row.sex)],
+        ['birthDate', row => formatDate(row.birth_date)],
+        ['localId', row => row.patient_id],
+        ['lastStudy', row => formatDate(row.last_study_date)],
+      ]}
+    />
   );
 }

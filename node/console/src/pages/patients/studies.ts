@@ -1,19 +1,16 @@
-// Describes the studies of a history, and chooses the one that the page opens by itself.
+// Describes the studies of a history.
 import type { Schema } from '../../api/client';
 import { isConcealed } from '../../components/classification';
 import { formatDate, formatModalities } from '../../format';
 import { useText } from '../../i18n';
 import type { Target } from './opening';
 
-export type Study = Schema['HistoryStudy'];
-type StudyRef = Pick<Study, 'site' | 'study_uid'>;
+export { hasReport, isSameStudy, newestFirst } from './relevant';
 
-export const isSameStudy = (one: StudyRef, other?: StudyRef) => one.site === other?.site && one.study_uid === other.study_uid;
-export const newestFirst = (one: Study, other: Study) => other.study_date.localeCompare(one.study_date);
+export type Study = Schema['HistoryStudy'];
+
 export const isUndescribed = (study: Study) => !study.here && !study.study_uid && isConcealed(study.visibility);
 export const isOpenable = (study: Study) => !!study.study_uid && !study.collides && (!study.unavailable || study.copy_here);
-/** A holder that publishes no assessment still lists its documents among the modalities. */
-export const hasReport = (study: Study) => study.assessment?.has_report || study.modalities.some(it => it === 'SR' || it === 'DOC');
 
 export function useTargets() {
   const { term } = useText();
@@ -29,20 +26,9 @@ export function useTargets() {
 }
 
 /** Marks stay at the holder, who publishes no items for a marked study. So an unmapped study elsewhere may be sensitive. */
-function mayOpenUnasked(study: Study): boolean {
+export function mayOpenUnasked(study: Study): boolean {
   const isOrdinary = !isConcealed(study.visibility) && !study.marks?.length && (study.here || !!study.assessment?.items.length);
   return isOrdinary && !!study.study_uid && !study.collides && !study.unavailable && !study.identity_in_doubt;
-}
-
-/** A study to decide on. Or else the newest report of the region that was decided on or ordered, or the newest of all. */
-export function mostRelevant(studies: Study[], prompts: Schema['Prompt'][], related: StudyRef[]): Study | undefined {
-  const ordinary = studies.filter(mayOpenUnasked).sort(newestFirst);
-  const among = (wanted: StudyRef[]) => ordinary.filter(study => wanted.some(it => isSameStudy(it, study)));
-  const offered = prompts.filter(it => !it.decision).map(it => among(it.candidates)).find(it => it.length) ?? [];
-  const decided = among(prompts.flatMap(({ decision: it }) => (it ? [{ site: it.holder, study_uid: it.study_uid }] : [])));
-  const reported = [...decided, ...among(related), ...ordinary].find(hasReport);
-  const newer = ordinary.find(it => it.record === reported?.newer && hasReport(it));
-  return offered.find(hasReport) ?? offered[0] ?? newer ?? reported;
 }
 
 /** An order check can be later than the history, and offer a revision with a report that the history does not know. */

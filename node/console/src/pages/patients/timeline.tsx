@@ -20,10 +20,12 @@ import { AlgorithmAction, STUDIES_ASKED_MAX } from '../algorithms/results';
 import { useCare } from './care';
 import { useHistoryFilter } from './history_filter';
 import { RestrictedStudies } from './restricted';
-import { isOpenable, isUndescribed, newestFirst, type Study } from './studies';
+import { isOpenable, isSameStudy, isUndescribed, newestFirst, type Study } from './studies';
 import { useTasks } from './tasks';
+import { isBeingRegistered } from './warnings';
 
-export function Timeline({ history }: { history: Schema['History'] }) {
+/** The `previewed` study has its warnings in the preview. */
+export function Timeline({ history, previewed }: { history: Schema['History']; previewed?: Study }) {
   const { t, options } = useText();
   const { isLaunch, purpose, setPurpose } = useCare();
   const [mayOpen, isEnabled, transferOf] = [useAbilities().may('images'), useEnabled(), useTransferOf()];
@@ -32,6 +34,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
   const { tasksOf, start, dialog, compared } = useTasks(studies);
   const { shown, controls } = useHistoryFilter(studies);
   const analysed = mayOpen && !isLaunch && isEnabled('algorithms') ? studies.filter(it => it.here && isOpenable(it)).slice(0, STUDIES_ASKED_MAX) : [];
+  const arriving = history.coded_missing?.filter(isBeingRegistered) ?? [];
   const names = new Set(studies.map(study => formatName(study.patient_name ?? '')).filter(Boolean));
 
   function actions(study: Study) {
@@ -42,7 +45,8 @@ export function Timeline({ history }: { history: Schema['History'] }) {
 
   return (
     <>
-      {!studies.length ? <Notice type="info" title={t('noStudies')} /> : (
+      {!!arriving.length && <Notice type="info" title={t('studiesArriving')} lines={arriving} />}
+      {!studies.length ? !arriving.length && <NoStudies isKnownHere={!!history.person?.name} /> : (
         <Card>
           <div className="stack">
             <div className="row spread">
@@ -66,6 +70,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
                   study={study}
                   transfer={study.here ? undefined : transferOf(study.study_uid, study.site)}
                   showsName={names.size > 1}
+                  isPreviewed={isSameStudy(study, previewed)}
                   isAnalysed={analysed.includes(study)}
                   isCompared={study.record === compared?.record}
                 >
@@ -83,17 +88,27 @@ export function Timeline({ history }: { history: Schema['History'] }) {
   );
 }
 
+/** A patient whom this hospital knows has the right ID. */
+function NoStudies({ isKnownHere }: { isKnownHere: boolean }) {
+  const { t } = useText();
+  const { refreshHistory } = useCare();
+  // The page shows a failed lookup by itself.
+  const action = <Button size="small" onClick={() => refreshHistory().catch(() => undefined)}>{t('refreshHistory')}</Button>;
+  return <Alert type="info" showIcon title={t(isKnownHere ? 'noStudiesYet' : 'noStudies')} action={action} />;
+}
+
 interface EntryProps {
   study: Study;
   transfer?: Transfer;
   showsName: boolean;
+  isPreviewed: boolean;
   /** Whether to ask for algorithms' results. */
   isAnalysed: boolean;
   isCompared: boolean;
   children: ReactNode;
 }
 
-function Entry({ study, transfer, showsName, isAnalysed, isCompared, children }: EntryProps) {
+function Entry({ study, transfer, showsName, isPreviewed, isAnalysed, isCompared, children }: EntryProps) {
   const { t, term } = useText();
   const { namesOf } = useNames();
   const isRestricted = isUndescribed(study);
@@ -115,7 +130,7 @@ function Entry({ study, transfer, showsName, isAnalysed, isCompared, children }:
           {(isOutside || !study.incomplete) && <AssessmentTags assessment={study.assessment} />}
           {study.here && !isOutside && <span className="tag own">{t('own')}</span>}
           {isFetched && <span className="tag copy">{t('copyHere')}</span>}
-          {isPartial && <IncompleteTag />}
+          {isPartial && <IncompleteTag transfer={transfer} />}
           {state && <span className="tag alarm">{state}</span>}
           {study.here && <ClassificationTags visibility={isConcealed(study.visibility) ? study.visibility : undefined} marks={study.marks} />}
           {isAnalysed && <AlgorithmAction study={study.study_uid} />}
@@ -123,8 +138,8 @@ function Entry({ study, transfer, showsName, isAnalysed, isCompared, children }:
         <p className="muted">{facts.filter(Boolean).join(' · ')}</p>
         {isPartial && transfer && <TransferProgress transfer={transfer} />}
         {!!linkedBy && <p className="muted">{t('linked', { sites: linkedBy })}</p>}
-        {study.identity_in_doubt && <Notice type="warning" title={t('studyInDoubt')} />}
-        {study.incomplete && <Notice type="warning" title={t('studyLacksImages')} />}
+        {study.identity_in_doubt && !isPreviewed && <Notice type="warning" title={t('studyInDoubt')} />}
+        {study.incomplete && !isPreviewed && <Notice type="warning" title={t('studyLacksImages')} />}
         {study.unavailable && !study.copy_here && <Notice type="warning" title={t('holderLeft')} />}
         {study.not_shared && !study.unavailable && !study.copy_here && <p className="muted">{term('objection', 'not-shared')}</p>}
         {study.collides && <Notice type="warning" title={t('collides')} />}

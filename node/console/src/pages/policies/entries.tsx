@@ -43,7 +43,7 @@ export function Entries<Entry extends object>({ title, entries, columns, blank, 
   const actions = (row: Entry) => (
     <div className="row">
       <Button size="small" onClick={() => setOpen(row)}>{t('edit')}</Button>
-      <Button size="small" danger onClick={() => onChange(entries.filter(it => it !== row))}>{t('formRemove')}</Button>
+      <Button size="small" onClick={() => onChange(entries.filter(it => it !== row))}>{t('formRemove')}</Button>
     </div>
   );
   return (

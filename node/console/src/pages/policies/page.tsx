@@ -148,8 +148,8 @@ export function Proposal({ proposal, isCore, hasRival, onChanged }: { proposal: 
               </Popconfirm>
             )}
             {proposal.is_own && (
-              <Popconfirm title={t('askWithdraw')} okText={t('confirm')} onConfirm={() => withdraw.mutate()}>
-                <Button danger loading={withdraw.isPending}>{t('withdraw')}</Button>
+              <Popconfirm title={t('askWithdraw')} okText={t('confirm')} okButtonProps={{ danger: true }} onConfirm={() => withdraw.mutate()}>
+                <Button loading={withdraw.isPending}>{t('withdraw')}</Button>
               </Popconfirm>
             )}
             {(proposal.is_approved_here || !isCore) && <span className="muted">{t(isCore ? 'approvedHere' : 'coreApproves')}</span>}

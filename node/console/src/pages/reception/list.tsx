@@ -1,53 +1,80 @@
 // The site's recent registrations, with their correction and cancellation.
-import { useQuery } from '@tanstack/react-query';
+import { useQuery, type UseQueryResult } from '@tanstack/react-query';
 import { Input } from 'antd';
-import { useState } from 'react';
+import { useMemo, useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { Actions } from '../../components/action_menu';
 import { Loaded } from '../../components/feedback';
-import { FormDialog } from '../../components/form';
+import { Dialog, FormDialog } from '../../components/form';
 import { type Column, DataTable, PAGINATION } from '../../components/table';
+import { useEnabled } from '../../enabled';
 import { formatDate, formatName, formatTime, halfWidth } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { PatientLabel } from '../patients/person';
+import { AlertTags, hasDanger } from '../screening/alert';
+import { PatientAlerts, PatientSheets } from '../screening/panels';
 import { bodyOf, BookingFields, type Values } from './fields';
 
 export type Booking = Schema['Booking'];
+export type ListedBooking = Schema['BookingView'];
+type BookingRows = Schema['BookingListView'];
 
 export const BOOKINGS = ['bookings'];
 const POLL_MS = 5000;
+/** While the desk waits for the order check of the patient in front of it. */
+const CHECK_POLL_MS = 400;
+const CHECK_WAIT_MS = 15_000;
 
 export const wordsOf = ({ form, procedure, accession }: Booking) => ({ name: formatName(form.name ?? ''), item: procedure, accession });
 const paramsOf = ({ accession }: Booking) => ({ path: { accession } });
 
+/** `awaited` is the accession number of the last registration. */
+export function useBookings(awaited?: string) {
+  const until = useMemo(() => performance.now() + CHECK_WAIT_MS, [awaited]);
+  const isAwaited = (row: ListedBooking) => row.accession === awaited && row.is_checking && performance.now() < until;
+  return useQuery({
+    queryKey: BOOKINGS,
+    queryFn: () => call(api.GET('/bookings', BACKGROUND)),
+    refetchInterval: ({ state }) => (state.data?.items.some(isAwaited) ? CHECK_POLL_MS : POLL_MS),
+    enabled: !useSession().isLocked,
+  });
+}
+
+/** Examinations that may harm their patients come first. */
+const byDanger = (one: ListedBooking, other: ListedBooking) => Number(hasDanger(other.alert)) - Number(hasDanger(one.alert));
+
 interface Props {
+  query: UseQueryResult<BookingRows>;
   onAnother: (of: Booking) => void;
   onOpen: (of: Booking) => void;
   onChanged: () => void;
 }
 
-export function BookingList({ onAnother, onOpen, onChanged }: Props) {
+export function BookingList({ query, onAnother, onOpen, onChanged }: Props) {
   const { t, term } = useText();
+  const mayDecide = useAbilities().may('decisions');
+  const screens = useEnabled()('screening');
+  const [screened, setScreened] = useState<Booking>();
   const [typed, setTyped] = useState('');
   const [corrected, setCorrected] = useState<Booking>();
   const [cancelled, setCancelled] = useState<Booking>();
-  const query = useQuery({ queryKey: BOOKINGS, queryFn: () => call(api.GET('/bookings', BACKGROUND)), refetchInterval: POLL_MS, enabled: !useSession().isLocked });
-  const cancel = (it: Booking) => call(api.DELETE('/bookings/{accession}', { params: paramsOf(it) })).then(() => setCancelled(undefined)).finally(onChanged);
   const matches = (it: Booking) => [wordsOf(it).name, it.form.resident_id, it.patient_id, it.accession].join(' ').toUpperCase().includes(typed);
-  const columns: Column<Booking>[] = [
+  const alarmOf = (row: ListedBooking) => (hasDanger(row.alert) ? `${t('screeningWarnings')} · ${wordsOf(row).name}` : undefined);
+  const columns: Column<ListedBooking>[] = [
     ['patient', ({ form: { patient = '', name = '', sex = '', birth_date = '' } }) => <PatientLabel of={{ patient, person: { name, sex, birth_date } }} />],
     ['bookingPatientPhone', row => row.form.patient_phone],
-    ['bookingItem', ({ procedure, accession, form: { urgency = 'routine', date = '' } }) => (
+    ['bookingItem', ({ procedure, accession, alert, form: { urgency = 'routine', date = '' } }) => (
       <>
         {procedure} {urgency !== 'routine' && <span className="tag alarm">{term('urgency', urgency)}</span>}
         <p className="muted small">{formatDate(date)} · {accession}</p>
+        <p className="row prose"><AlertTags of={alert} /></p>
       </>
     )],
     ['state', row => (
       <>
-        {term('orderState', row.state)} {row.prompt && <span className="tag caution">{term('bookingPrompt', row.prompt)}</span>}
+        {term('orderState', row.state)} {row.prompt && <span className={row.prompt === 'repeated' ? 'tag plain' : 'tag caution'}>{term('bookingPrompt', row.prompt)}</span>}
         {row.is_reported && <span className="tag good">{t('bookingReported')}</span>}
         {row.has_unmatched_study && <><span className="tag alarm">{t('bookingUnmatched')}</span><p className="small">{t('bookingUnmatchedHelp')}</p></>}
       </>
@@ -55,7 +82,8 @@ export function BookingList({ onAnother, onOpen, onChanged }: Props) {
     ['actions', row => (
       <Actions
         of={[
-          ['bookingOpen', () => onOpen(row)],
+          [mayDecide && row.prompt === 'undecided' ? 'bookingDecide' : 'bookingOpen', () => onOpen(row)],
+          screens && row.state === 'scheduled' && ['screeningOpen', () => setScreened(row)],
           ['bookingAnother', () => onAnother(row)],
           row.state === 'scheduled' && ['bookingCorrect', () => setCorrected(row)],
           row.state === 'scheduled' && ['bookingCancel', () => setCancelled(row)],
@@ -69,15 +97,37 @@ export function BookingList({ onAnother, onOpen, onChanged }: Props) {
         <h2>{t('bookingList')}</h2>
         <div><Input allowClear aria-label={t('bookingFilter')} placeholder={t('bookingFilter')} onChange={event => setTyped(halfWidth(event.target.value).toUpperCase())} /></div>
       </div>
-      <Loaded query={query}>{({ items }) => <DataTable rows={items.filter(matches)} keyOf={row => row.accession} columns={columns} pagination={PAGINATION} />}</Loaded>
+      <Loaded query={query}>
+        {({ items }) => <DataTable rows={items.filter(matches).sort(byDanger)} keyOf={row => row.accession} columns={columns} alarmOf={alarmOf} pagination={PAGINATION} />}
+      </Loaded>
       {query.data?.truncated && <p className="muted">{t('bookingMore')}</p>}
       {corrected && <Correction of={corrected} onSaved={onChanged} onClose={() => setCorrected(undefined)} />}
-      {cancelled && (
-        <FormDialog danger title={t('bookingCancel')} submit="confirm" action={() => cancel(cancelled)} onCancel={() => setCancelled(undefined)}>
-          <p className="form-note">{t('bookingAskCancel', wordsOf(cancelled))}</p>
-        </FormDialog>
-      )}
+      {cancelled && <Cancellation of={cancelled} onChanged={onChanged} onClose={() => setCancelled(undefined)} />}
+      {screened && <BookingScreening of={screened} onClose={() => setScreened(undefined)} />}
     </section>
+  );
+}
+
+export function Cancellation({ of, onChanged, onClose }: { of: Booking; onChanged: () => void; onClose: () => void }) {
+  const { t } = useText();
+  const cancel = () => call(api.DELETE('/bookings/{accession}', { params: paramsOf(of) })).then(onClose).finally(onChanged);
+  return (
+    <FormDialog danger={of.prompt !== 'accepted'} title={t('bookingCancel')} submit="confirm" action={cancel} onCancel={onClose}>
+      <p className="form-note">{t('bookingAskCancel', wordsOf(of))}</p>
+    </FormDialog>
+  );
+}
+
+export function BookingScreening({ of, onClose }: { of: Booking; onClose: () => void }) {
+  const { t } = useText();
+  const patient = of.form.patient ?? '';
+  return (
+    <Dialog title={`${t('screening')} · ${wordsOf(of).name}`} width={760} onClose={onClose}>
+      <div className="stack">
+        <PatientAlerts patient={patient} />
+        <PatientSheets patient={patient} />
+      </div>
+    </Dialog>
   );
 }
 

@@ -15,7 +15,8 @@ export function OpenedBooking({ of }: { of: Booking }) {
   }));
   return (
     <>
-      {!study && <Notice type="warning" title={t(of.has_unmatched_study ? 'bookingMaybePerformed' : 'bookingNotPerformed', wordsOf(of))} />}
+      {!study && of.has_unmatched_study && <Notice type="warning" title={t('bookingMaybePerformed', wordsOf(of))} />}
+      {!study && !of.has_unmatched_study && prompt !== 'undecided' && <Notice type="info" title={t('bookingNotPerformed', wordsOf(of))} />}
       {studies.length > 1 && <Notice type="warning" title={t('bookingSeveralStudies', { count: studies.length })} />}
       <PatientPage patient={form.patient ?? ''} study={study} orders={prompt === 'undecided' && !study ? [form.item ?? ''] : undefined} />
     </>

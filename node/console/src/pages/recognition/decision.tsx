@@ -29,7 +29,8 @@ export function useParticulars() {
   ];
 }
 
-export function Decision({ decision, standing }: { decision: Decided; standing: Standing }) {
+/** With `hasAlert`, the change of its study is warned of above it. */
+export function Decision({ decision, standing, hasAlert }: { decision: Decided; standing: Standing; hasAlert: boolean }) {
   const { t, term, language } = useText();
   const { nameOf } = useNames();
   const particulars = useParticulars();
@@ -46,7 +47,7 @@ export function Decision({ decision, standing }: { decision: Decided; standing: 
         title={t(accepted ? 'decidedAccept' : 'decidedRepeat', { item: nameOf(decision.item) })}
         lines={[...particulars(decision), ...evidence]}
       />
-      {withdrawn && <Notice type="error" title={t('citationWithdrawn')} lines={[recall ? term('recall', recall) : term('alert', withdrawn), ...remedy]} />}
+      {withdrawn && <Notice type={hasAlert ? 'info' : 'error'} title={t('citationWithdrawn')} lines={[recall ? term('recall', recall) : term('alert', withdrawn), ...remedy]} />}
       {citation && !withdrawn && !decision.performed && (
         <div className="stack tight">
           {standing.isError && <Notice type="warning" title={t('citationUnchecked')} />}
@@ -80,11 +81,11 @@ export function Decisions({ decisions }: { decisions: Decided[] }) {
               <div>
                 <div className="row">
                   <strong>{nameOf(decision.item)}</strong>
-                  <span className={decision.accepted ? 'tag good' : 'tag caution'}>{t(decision.accepted ? 'accepted' : 'repeated')}</span>
+                  <span className={decision.accepted ? 'tag good' : 'tag plain'}>{t(decision.accepted ? 'accepted' : 'repeated')}</span>
                   {decision.accepted && decision.performed && <span className="tag caution">{t('repeatedAfterAcceptance')}</span>}
                 </div>
                 {particulars(decision).map((line, index) => <p key={index} className="muted">{line}</p>)}
-                {decision.alert && <Notice type="warning" title={term('alert', decision.alert)} />}
+                {decision.alert && <p className="objection">{term('alert', decision.alert)}</p>}
               </div>
               <div>{hasLinks && decision.site === ownSite && <a href={`#/${promptRoute(decision.id)}`}>{t('showDecision')}</a>}</div>
             </li>

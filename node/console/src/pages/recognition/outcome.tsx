@@ -41,7 +41,7 @@ export function Outcome({ prompt, standing, onChange, children }: Props) {
   return (
     <>
       {performed && <Notice type={lacksReason ? 'warning' : 'info'} title={t('performedHere', { day: performed, item })} lines={advice} />}
-      {decision && <Decision decision={decision} standing={standing} />}
+      {decision && <Decision decision={decision} standing={standing} hasAlert={!!prompt.alerts.length} />}
       {corrected.map((it, index) => (
         <p key={index} className="muted small">{[t(it.accepted ? 'correctedAcceptance' : 'correctedRepeat'), ...particulars(it)].join(' · ')}</p>
       ))}

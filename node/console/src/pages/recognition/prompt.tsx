@@ -1,6 +1,6 @@
 // A prompt: the recognisable studies, and the doctor's decision to accept one or to repeat the examination.
 import { useMutation } from '@tanstack/react-query';
-import { Button } from 'antd';
+import { Button, Spin } from 'antd';
 import { useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { useNames } from '../../api/catalogue';
@@ -26,12 +26,15 @@ export function PromptView({ orders, ...props }: Props & { orders: Orders }) {
   const { prompt, preview, onShow, onChange } = props;
   const item = useNames().nameOf(prompt.item);
   const standing = useStanding(prompt, orders.setPrompt);
-  const meaning = useMeaning(prompt, orders.checkedAt).data;
+  const meaningQuery = useMeaning(prompt, orders.checkedAt);
+  const meaning = meaningQuery.data;
   const order = meaning?.assumed_from;
   const offered = Math.min(prompt.candidates.length, standing.data?.candidates ?? Infinity);
   const hasOutcome = !!(prompt.decision ?? prompt.performed);
   const isOutdated = !hasOutcome && (!offered || offered < prompt.candidates.length);
   const isOpen = useAbilities().may('decisions') && !hasOutcome && offered > 0;
+  // Without its assumption, the offer would read as that of an exact order.
+  if (isOpen && !meaning) return meaningQuery.error ? <Failure error={meaningQuery.error} retry={meaningQuery.refetch} /> : <Spin />;
   return (
     <div className="stack tight prompt" role="group" aria-label={item}>
       <PromptAlerts prompt={prompt} onAcknowledged={onChange} />
@@ -51,7 +54,7 @@ export function PromptView({ orders, ...props }: Props & { orders: Orders }) {
         </>
       )}
       {isOpen && <Choices {...props} assumedItem={order ? item : undefined} />}
-      {isOpen && order && <OtherMeanings prompt={prompt} meaning={meaning} onRejected={meant => orders.replace(prompt, meant?.code)} />}
+      {isOpen && meaning && order && <OtherMeanings prompt={prompt} meaning={meaning} onRejected={meant => orders.replace(prompt, meant?.code)} />}
     </div>
   );
 }

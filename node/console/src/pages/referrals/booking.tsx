@@ -39,7 +39,7 @@ export function Booking({ of }: { of: Referral }) {
   const markNoShow = () => call(api.POST('/patient-referrals/{id}/no-show', { params })).then(done);
   return (
     <>
-      {booking.requested && <Notice type="warning" title={t('slotRequested', { slot: appointmentOf(booking.requested) })} />}
+      {booking.requested && <Notice type="info" title={t('slotRequested', { slot: appointmentOf(booking.requested) })} />}
       {booking.refusal && <Notice type="error" title={term('slotRefusal', booking.refusal)} lines={isConfirmed ? [t('slotKept')] : []} />}
       {areAnswersLost && <Notice type="warning" title={t('screeningNotSaved')} />}
       {booking.double_booked && <Notice type="warning" title={t('slotDoubleBooked')} />}
@@ -83,7 +83,7 @@ function SlotDialog({ of: { summary, booking }, title, onRequested, onCancel }: 
     <FormDialog<SlotValues & Replies> title={title} submit="confirm" initial={initial} action={request} onCancel={onCancel}>
       {!item && <ItemField to={to} required />}
       <SlotFields to={to} item={item} />
-      {screening?.may_answer && <ReferralQuestions person={summary.person} fixed={{ to, item }} />}
+      {screening?.may_answer && <ReferralQuestions patient={screening.patient} person={summary.person} fixed={{ to, item }} />}
     </FormDialog>
   );
 }

@@ -47,10 +47,10 @@ export function Tags({ of }: { of: Summary }) {
   return (
     <span className="row">
       {!(of.state === 'accepted' && of.slot) && <span className="tag">{term('referralState', of.state)}</span>}
-      {of.slot && <span className={['confirmed', 'attended'].includes(of.slot) ? 'tag' : 'tag caution'}>{term('slotState', of.slot)}</span>}
+      {of.slot && <span className={['requested', 'confirmed', 'attended'].includes(of.slot) ? 'tag' : 'tag caution'}>{term('slotState', of.slot)}</span>}
       {of.news?.map((it, index) => <span key={index} className={isPressing(it) ? 'tag alarm' : 'tag'}>{term('bookingNews', it.kind)}</span>)}
       {of.urgency !== 'routine' && <span className="tag alarm">{term('urgency', of.urgency)}</span>}
-      {of.needs_attention && <span className="tag caution">{t('referralNews')}</span>}
+      {of.needs_attention && <span className="tag own">{t('referralNews')}</span>}
       {of.in_doubt && <span className="tag alarm">{t('referralDoubt')}</span>}
       {of.undelivered && <span className="tag alarm">{t('referralUndelivered')}</span>}
     </span>

@@ -13,7 +13,7 @@ import { useText } from '../../i18n';
 import { AgreementField } from '../consultation/request';
 import { PatientLabel } from '../patients/person';
 import { ReferralQuestions, saveForReferral, splitReplies } from '../screening/booking';
-import { PatientScreening } from '../screening/panels';
+import { ContrastReactions } from '../screening/panels';
 import { LINE_CHARS_MAX, StudiesField, TEXT_CHARS_MAX, useReferralForm } from './parts';
 import { choiceOf, LetterSlot, type SlotValues } from './slots';
 
@@ -85,7 +85,7 @@ function Letter({ subject, initial }: Props) {
       {form => (!form.hospitals.length ? <Notice type="warning" title={t('referralNoHospital')} /> : (
         <>
           <PatientLabel of={form} />
-          <PatientScreening patient={form.patient} onlyHistory />
+          <ContrastReactions patient={form.patient} />
           <ActionForm<Values> submit="referralSend" action={send} initial={defaults(form)}>
             <Field name="kind" label="referralKind"><Radio.Group options={options('referralKind')} /></Field>
             <Field name="to" label="referralTo" required><Select options={form.hospitals.map(value => ({ value, label: contactOf(value, nameOf(value)) }))} /></Field>
@@ -96,7 +96,7 @@ function Letter({ subject, initial }: Props) {
             <TextField name="reason" label="referralReason" charsMax={TEXT_CHARS_MAX} required />
             <Field name="urgency" label="urgency" extra={t('referralUrgencyHelp')}><Radio.Group options={options('urgency')} /></Field>
             <Field name="phone" label="referralPhone"><Input maxLength={LINE_CHARS_MAX} /></Field>
-            <ReferralQuestions person={form.person} />
+            <ReferralQuestions patient={form.patient} person={form.person} />
             <StudiesField studies={form.studies} />
             <AgreementField />
           </ActionForm>

@@ -4,6 +4,7 @@ import { Button, Form, Input, Select } from 'antd';
 import { type ReactNode, useEffect } from 'react';
 import { matchesItem, useCatalogue, useNames } from '../../api/catalogue';
 import { api, call, type Schema } from '../../api/client';
+import { isOnlyRemoteDoubt } from '../../components/doubts';
 import { Failure, Notice } from '../../components/feedback';
 import { Field } from '../../components/form';
 import { useText } from '../../i18n';
@@ -83,7 +84,7 @@ function Recognition(body: { patient: string; item: string }) {
       </Form.Item>
     );
   }
-  const isUnclear = !!error || (!!data && !data.prompt && data.state !== 'none');
+  const isUnclear = !!error || (!!data && !data.prompt && data.state !== 'none' && !isOnlyRemoteDoubt(data.coded_missing));
   return isUnclear && <Form.Item><Notice type="warning" title={t('slotUnchecked')} /></Form.Item>;
 }
 

@@ -29,7 +29,7 @@ export function Timetable() {
     <Loaded query={query}>
       {({ timetable, active, paused, outside }) => (
         <div className="stack">
-          {!active && <Notice type="warning" title={t('timetableInactive')} />}
+          {!active && <Notice type="info" title={t('timetableInactive')} />}
           {paused && <Notice type="warning" title={t('slotPaused')} />}
           {!!outside.length && <Notice type="warning" title={t('timetableOutside')} lines={outside.map(appointmentOf)} />}
           <Editor of={timetable} onSaved={query.refetch} />

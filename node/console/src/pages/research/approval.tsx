@@ -39,13 +39,13 @@ export function Application({ project, onDecided }: { project: Project; onDecide
   return (
     <ProjectCard project={project}>
       <div className="row">
-        {VERBS[stageOf(project)]?.map(it => <Button key={it} danger={it !== 'researchApprove'} onClick={() => setVerb(it)}>{t(it)}</Button>)}
+        {VERBS[stageOf(project)]?.map(it => <Button key={it} onClick={() => setVerb(it)}>{t(it)}</Button>)}
         {stageOf(project) === 'approved' && <Button onClick={() => setShowsTexts(true)}>{t('researchTexts')}</Button>}
       </div>
       {showsTexts && <ProjectTexts project={project} onClose={() => setShowsTexts(false)} />}
       {verb && (
         <FormDialog<{ note?: string }>
-          title={`${t(verb)} · ${project.title}`} submit="confirm" danger={!approve} onCancel={close}
+          title={`${t(verb)} · ${project.title}`} submit="confirm" onCancel={close}
           action={({ note }) => call(api.POST('/research/applications/{id}/decision', { ...pathOf(project), body: { approve, note } })).then(close).then(onDecided)}
         >
           {approve && <p>{t('researchDateRisk')}</p>}

@@ -63,7 +63,7 @@ export function OwnProject({ project, reload }: { project: Project; reload: () =
         <Button type="primary" onClick={() => setTask('studies')}>{t('researchStudies')}</Button>
         <Button onClick={() => manifest.mutate()}>{t('researchManifest')}</Button>
         {recalled > 0 && <Button onClick={() => acknowledge.mutate()}>{t('researchAcknowledge')}</Button>}
-        {project.is_running && <Button danger onClick={() => setTask('end')}>{t('researchEnd')}</Button>}
+        {project.is_running && <Button onClick={() => setTask('end')}>{t('researchEnd')}</Button>}
       </div>
       {task === 'studies' && <Dialog title={project.title} width={1100} onClose={close}><Studies project={project} /></Dialog>}
       {task === 'end' && (

@@ -1,45 +1,75 @@
-// Asks the screening questions in a booking form. The answers are saved after the booking, so they never block it.
+// Gives the warnings and asks the screening questions in a booking form. The answers are saved after the booking, so they never block it.
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { Form } from 'antd';
+import { useEffect, useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
+import { Notice } from '../../components/feedback';
 import { halfWidth } from '../../format';
 import { useText } from '../../i18n';
+import { AlertNotice, withoutReaction } from './alert';
 import { SCREENING, type Sheet } from './contrast';
 import { formOf, initialOf, presentReplies, QuestionField, QUESTIONS, type Replies } from './questions';
 
+/** So that the 8 of 88 raises no warning. */
+const TYPING_MS = 500;
+
+function useTypedEgfr() {
+  const typed = Form.useWatch<number | null | undefined>('egfr');
+  const [settled, setSettled] = useState<number>();
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(typeof typed === 'number' && typed >= 0 ? Math.floor(typed) : undefined), TYPING_MS);
+    return () => clearTimeout(timer);
+  }, [typed]);
+  return settled;
+}
+
 /** It shows nothing until an examination is named, or where screening is off. */
-export function BookingQuestions(body: Schema['PlannedExamination']) {
+function BookingQuestions(planned: Schema['PlannedExamination']) {
   const { t } = useText();
-  const { data } = useQuery({
+  const body = { ...planned, egfr: useTypedEgfr() };
+  const { data, isError } = useQuery({
     queryKey: [SCREENING, 'questions', body],
-    queryFn: () => call(api.POST('/screenings/questions', { body })),
+    queryFn: async () => ({ ...(await call(api.POST('/screenings/questions', { body }))), patient: body.patient }),
     enabled: !!body.examination,
     placeholderData: keepPreviousData,
   });
   const asked = QUESTIONS.filter(question => data?.questions.includes(question));
-  if (!body.examination || !asked.length) return null;
+  if (isError) return <div className="form-note"><Notice type="warning" title={t('screeningFormUnchecked')} /></div>;
+  if (!body.examination || !data || !asked.length) return null;
+  // A referral's pages show the recorded reactions themselves.
+  const alert = body.to ? withoutReaction(data.alert) : data.alert;
   return (
     <section aria-label={t('screening')}>
+      {data.patient === body.patient && !!alert.warnings.length && <div className="form-note"><AlertNotice of={alert} /></div>}
       <p className="form-note"><strong>{t('screening')}</strong> <span className="muted">{t('screeningWhileBooking')}</span></p>
       <div className="pair">{asked.map(name => <QuestionField key={name} name={name} />)}</div>
     </section>
   );
 }
 
-export function RegistrationQuestions() {
+/** Without a `returning` patient, a whole resident ID number says whose records to read. */
+export function RegistrationQuestions({ returning }: { returning?: string }) {
+  const number = halfWidth(Form.useWatch<string | undefined>('resident_id') ?? '');
+  const patient = returning ?? (/^\d{17}[\dX]$/i.test(number) ? `resident:${number}` : undefined);
   const examination = Form.useWatch<string | undefined>('item');
   const sex = Form.useWatch<string | undefined>('sex');
   const born = Form.useWatch<string | undefined>('birth_date');
-  return <BookingQuestions examination={examination} sex={sex} birth_date={halfWidth(born ?? '')} />;
+  return <BookingQuestions examination={examination} sex={sex} birth_date={halfWidth(born ?? '')} patient={patient} />;
 }
 
-/** What is `fixed` has no field in the form. */
-export function ReferralQuestions({ person, fixed }: { person: Schema['PatientDetails']; fixed?: { to: string; item?: string } }) {
+interface ReferralProps {
+  patient: string;
+  person: Schema['PatientDetails'];
+  /** What has no field in the form. */
+  fixed?: { to: string; item?: string };
+}
+
+export function ReferralQuestions({ patient, person, fixed }: ReferralProps) {
   const to = Form.useWatch<string | undefined>('to') ?? fixed?.to;
   const kind = Form.useWatch<string | undefined>('kind');
   const item = Form.useWatch<string | undefined>('item');
   const wanted = Form.useWatch<string | undefined>('wanted');
-  return to ? <BookingQuestions examination={fixed?.item || item || wanted} sex={person.sex} birth_date={person.birth_date} to={to} kind={kind} /> : null;
+  return to ? <BookingQuestions examination={fixed?.item || item || wanted} sex={person.sex} birth_date={person.birth_date} to={to} kind={kind} patient={patient} /> : null;
 }
 
 /** Separates a form's answers from its other values. */

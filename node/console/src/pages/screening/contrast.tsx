@@ -45,7 +45,7 @@ export function ContrastLine({ of, patient }: { of: Given; patient?: string }) {
       {mayReview && of.uncertain && <Button size="small" onClick={() => setStep('contrastConfirm')}>{t('contrastConfirm')}</Button>}
       {mayReview && <Button size="small" onClick={() => setStep('contrastWithdraw')}>{t('contrastWithdraw')}</Button>}
       {step && (
-        <FormDialog danger title={t(step)} submit="confirm" action={review} onCancel={() => setStep(undefined)}>
+        <FormDialog danger={step === 'contrastWithdraw'} title={t(step)} submit="confirm" action={review} onCancel={() => setStep(undefined)}>
           <p className="written">{text}</p>
           <p className="form-note">{t(`${step}Ask`)}</p>
         </FormDialog>

@@ -7,13 +7,14 @@ import { Loaded } from '../../components/feedback';
 import { Dialog } from '../../components/form';
 import { type Search, SearchBox } from '../../components/search_box';
 import { type Column, DataTable, PAGINATION } from '../../components/table';
-import { formatDate } from '../../format';
+import { formatDate, formatName } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { PatientLabel } from '../patients/person';
+import { AlertTags, hasDanger } from './alert';
 import { ContrastHistory, POLL_MS, SCREENING, type Sheet } from './contrast';
 import { gapsIn } from './questions';
-import { SheetView } from './sheet';
+import { SheetAlert, SheetView } from './sheet';
 
 export function Screening() {
   const { t, term } = useText();
@@ -25,6 +26,7 @@ export function Screening() {
     refetchInterval: POLL_MS,
     enabled: !useSession().isLocked && !opened,
   });
+  const alarmOf = (row: Sheet) => (hasDanger(row.alert) ? `${t('screeningWarnings')} · ${formatName(row.person.name)}` : undefined);
   const columns: Column<Sheet>[] = [
     ['patient', row => <PatientLabel of={row} />],
     ['bookingItem', row => (
@@ -40,9 +42,9 @@ export function Screening() {
     <>
       <SearchBox label="screeningSearch" onSearch={setSearch} />
       {!search && <p className="muted">{t('screeningToday')}</p>}
-      <Loaded query={query}>{({ items }) => <DataTable rows={items} keyOf={row => row.id} columns={columns} pagination={PAGINATION} />}</Loaded>
+      <Loaded query={query}>{({ items }) => <DataTable rows={items} keyOf={row => row.id} columns={columns} alarmOf={alarmOf} pagination={PAGINATION} />}</Loaded>
       {query.data?.truncated && <p className="muted">{t('screeningMore')}</p>}
-      {opened && <Dialog title={t('screening')} width={760} onClose={() => setOpened(undefined)}><Opened id={opened} /></Dialog>}
+      {opened && <SheetDialog id={opened} onClose={() => setOpened(undefined)} />}
     </>
   );
 }
@@ -53,12 +55,17 @@ function Tags({ of }: { of: Sheet }) {
   const gaps = gapsIn(of);
   return (
     <div className="row">
-      {warnings.map(it => <span key={it} className="tag alarm">{term('screeningWarning', it)}</span>)}
-      {!!gaps.length && <span className="tag caution">{t('screeningIncomplete')}</span>}
+      <AlertTags of={of.alert} />
+      {!!gaps.length && <span className="tag plain">{t('screeningIncomplete')}</span>}
       {!warnings.length && !gaps.length && <span className="tag good">{t('screeningClear')}</span>}
       {given && <span className={given.dose.reaction ? 'tag alarm' : 'tag'}>{t('contrastGiven')} · {term('contrastReaction', given.dose.reaction ?? 'none')}</span>}
     </div>
   );
+}
+
+export function SheetDialog({ id, onClose }: { id: string; onClose: () => void }) {
+  const { t } = useText();
+  return <Dialog title={t('screening')} width={760} onClose={onClose}><Opened id={id} /></Dialog>;
 }
 
 function Opened({ id }: { id: string }) {
@@ -74,6 +81,7 @@ function Opened({ id }: { id: string }) {
         <div className="stack">
           <PatientLabel of={of} />
           <ContrastHistory of={of.history.filter(it => it.id !== of.given?.id)} patient={of.patient} />
+          <SheetAlert of={of} />
           <SheetView of={of} />
         </div>
       )}

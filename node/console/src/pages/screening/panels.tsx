@@ -8,23 +8,41 @@ import { useEnabled } from '../../enabled';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { ContrastHistory, POLL_MS, SCREENING } from './contrast';
-import { SheetView } from './sheet';
+import { SheetAlert, SheetView } from './sheet';
 
-/** The patient's contrast history and, unless only that is wanted, the waiting orders. */
-export function PatientScreening({ patient, onlyHistory }: { patient: string; onlyHistory?: boolean }) {
-  const { t } = useText();
-  const { data, isError } = useQuery({
+function usePatientScreening(patient: string) {
+  return useQuery({
     queryKey: [SCREENING, 'patient', patient],
     queryFn: () => call(api.POST('/screenings/patient', { body: { patient } })),
     enabled: useAbilities().may('consents'),
   });
+}
+
+export function ContrastReactions({ patient }: { patient: string }) {
+  const { t } = useText();
+  const { data, isError } = usePatientScreening(patient);
   return (
     <>
       {isError && <Notice type="warning" title={t('screeningUnknown')} />}
       {data && <ContrastHistory of={data.history} patient={patient} />}
-      {!onlyHistory && data?.waiting.map(it => <Card key={it.id} size="small"><SheetView of={it} /></Card>)}
     </>
   );
+}
+
+/** The patient's contrast history, and the warnings of the waiting orders. */
+export function PatientAlerts({ patient }: { patient: string }) {
+  const { data } = usePatientScreening(patient);
+  return (
+    <>
+      <ContrastReactions patient={patient} />
+      {data?.waiting.map(sheet => <SheetAlert key={sheet.id} of={sheet} subject={sheet.examination} />)}
+    </>
+  );
+}
+
+/** The answers of the patient's waiting orders. `PatientAlerts` belong above them. */
+export function PatientSheets({ patient }: { patient: string }) {
+  return usePatientScreening(patient).data?.waiting.map(sheet => <Card key={sheet.id} size="small"><SheetView of={sheet} /></Card>);
 }
 
 export function useReferralSheet(id: string) {
@@ -48,7 +66,12 @@ export function ReferralScreening({ id, performer }: { id: string; performer?: s
     <>
       {isError && <Notice type="warning" title={t('screeningUnknown')} />}
       {data && <ContrastHistory of={data.history} />}
-      {data && (isEnabled || data.answered) && <Card size="small"><SheetView of={data} performer={performer} /></Card>}
+      {data && (isEnabled || data.answered) && (
+        <>
+          <SheetAlert of={data} />
+          <Card size="small"><SheetView of={data} performer={performer} /></Card>
+        </>
+      )}
     </>
   );
 }

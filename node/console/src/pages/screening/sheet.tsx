@@ -11,6 +11,7 @@ import { formatDate, formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { PatientLabel, plainId, usePersonText } from '../patients/person';
+import { AlertNotice, withoutReaction } from './alert';
 import { ContrastForm, ContrastLine, NOTE_CHARS_MAX, type Sheet, useRefresh } from './contrast';
 import { askedIn, formOf, gapsIn, initialOf, presentReplies, QuestionField, QUESTIONS, type Replies, repliesOf } from './questions';
 import { useVersions } from './versions';
@@ -27,17 +28,23 @@ const BLANK = '______________';
 /** An answer stays in view when the examination no longer needs it. */
 const questionsOf = (of: Sheet, replies: Replies) => QUESTIONS.filter(question => askedIn(of).includes(question) || replies[question] !== null);
 
+/** Its place shows the recorded reactions, so they are not repeated. */
+export function SheetAlert({ of, subject }: { of: Sheet; subject?: string }) {
+  const hasRecord = of.history.some(record => record.dose.reaction && record.id !== of.given?.id);
+  return <AlertNotice of={hasRecord ? withoutReaction(of.alert) : of.alert} subject={subject} />;
+}
+
+/** The answers and the steps. A `SheetAlert` belongs above it. */
 export function SheetView({ of, performer }: Omit<DialogProps, 'onClose'>) {
-  const [{ t, term, terms }, { may, isClinician }] = [useText(), useAbilities()];
+  const [{ t, terms }, { may, isClinician }] = [useText(), useAbilities()];
   const [opened, setOpened] = useState<'answers' | 'contrast' | 'consent' | 'versions'>();
   const gaps = gapsIn(of);
   const dialog = { of, performer, onClose: () => setOpened(undefined) };
   return (
     <section className="stack tight" aria-label={`${t('screening')} · ${of.examination}`}>
       <strong>{[t('screening'), of.examination, formatDate(of.date), of.accession].filter(Boolean).join(' · ')}</strong>
-      {!!of.warnings.length && <Notice type="error" title={t('screeningWarnings')} lines={of.warnings.map(it => term('screeningWarning', it))} />}
       {!!gaps.length && (
-        <Notice type="warning" title={t('screeningGaps', { questions: terms('screeningQuestion', gaps) })} lines={of.urgency === 'emergency' ? [t('screeningEmergency')] : []} />
+        <Notice type="info" title={t('screeningGaps', { questions: terms('screeningQuestion', gaps) })} lines={of.urgency === 'emergency' ? [t('screeningEmergency')] : []} />
       )}
       {of.contrast === 'unknown' && <p className="muted">{t('screeningNotUnderstood')}</p>}
       {of.awaits_upgrade && <Notice type="warning" title={t('screeningUpgrade')} />}

@@ -48,7 +48,7 @@ export function BulkExports() {
           ['actions', row => row.may_decide && (
             <div className="row">
               <Button size="small" onClick={() => setTask({ request: row, approve: true })}>{t('approve')}</Button>
-              {row.state !== 'refused' && <Button size="small" danger onClick={() => setTask({ request: row, approve: false })}>{t('bulkRefuse')}</Button>}
+              {row.state !== 'refused' && <Button size="small" onClick={() => setTask({ request: row, approve: false })}>{t('bulkRefuse')}</Button>}
             </div>
           )],
         ]}
@@ -66,7 +66,7 @@ export function Decision({ request, approve: given, onClose }: { request: Export
     call(api.POST('/bulk-exports/{id}/decision', { params: { path: { id: request.id } }, body: { ...values, approve } })).then(onClose);
   const initial = { studies: Math.max(100, request.studies), days: 1 };
   return (
-    <FormDialog title={t(given === undefined ? 'taskExport' : approve ? 'approve' : 'bulkRefuse')} submit="confirm" danger={!approve} action={decide} initial={initial} onCancel={onClose}>
+    <FormDialog title={t(given === undefined ? 'taskExport' : approve ? 'approve' : 'bulkRefuse')} submit="confirm" action={decide} initial={initial} onCancel={onClose}>
       <Person login={request.user} />
       <Content of={request} />
       {given === undefined && (

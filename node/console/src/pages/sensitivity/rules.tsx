@@ -61,8 +61,8 @@ export function SensitivityRules() {
                 ['actions', row => (
                   <div className="row">
                     <Button size="small" onClick={() => setEditing({ rule: row })}>{t('edit')}</Button>
-                    <Popconfirm title={<p className="prose narrow">{t('askRemoveRule')}</p>} okText={t('confirm')} onConfirm={() => remove.mutate(row.name)}>
-                      <Button danger size="small" loading={remove.isPending && remove.variables === row.name}>{t('removeRule')}</Button>
+                    <Popconfirm title={<p className="prose narrow">{t('askRemoveRule')}</p>} okText={t('confirm')} okButtonProps={{ danger: true }} onConfirm={() => remove.mutate(row.name)}>
+                      <Button size="small" loading={remove.isPending && remove.variables === row.name}>{t('removeRule')}</Button>
                     </Popconfirm>
                   </div>
                 )],
