@@ -7,9 +7,9 @@ import { screenshot } from './chromium.mjs';
 import { button, enterCredentials, search, see, startDriver } from './console_driver.mjs';
 import { closeViewer, painted, removeWebGl, viewerFrame } from './viewer_driver.mjs';
 import { knownTexts, namedFrame, outdatedPatches, readingLayouts } from './viewer_layouts.mjs';
-import { lightComparison, lightOnPhone, lightViewer } from './viewer_light.mjs';
+import { lightComparison, lightKnees, lightOnPhone, lightPhases, lightScales, lightViewer } from './viewer_light.mjs';
 import { lateAnswers } from './viewer_leaving.mjs';
-import { changesAfterMoves, comparisons, sideMarkers } from './viewer_panes.mjs';
+import { changesAfterMoves, comparisons, knees, phases, sideMarkers } from './viewer_panes.mjs';
 
 const [url, password, patient, shots, clinicianPassword] = process.argv.slice(2);
 const driver = await startDriver(shots, [patient]);
@@ -150,6 +150,8 @@ async function drawing(hasWebGl) {
   if (!hasWebGl) await changesAfterMoves(viewer);
   await comparisons(viewer, shots, hasWebGl ? 'comparison' : 'comparison-without-webgl');
   await viewer.getByRole('button', { name: '多平面重建', disabled: !hasWebGl }).waitFor();
+  await phases(viewer, shots);
+  if (!hasWebGl) await knees(viewer, shots);
   if (!hasWebGl) await lateAnswers(viewer);
   for (const check of [namedFrame, readingLayouts]) await check(viewer, shots);
   if (!hasWebGl) await outdatedPatches(viewer);
@@ -183,7 +185,7 @@ async function clinician() {
   await page.addInitScript(removeWebGl);
   await enterCredentials(page, 'clinician', clinicianPassword);
   await search(page, patient.replace('VIEW1', 'VIEW2'));
-  for (const step of [lightViewer, lightComparison, lightOnPhone]) await step(page, shots);
+  for (const step of [lightViewer, lightKnees, lightPhases, lightScales, lightComparison, lightOnPhone]) await step(page, shots);
 }
 
 await driver.run([knownTexts, clinician, keptViewer, withWebGl, withoutWebGl, lateStyleSheets, failingPage]);

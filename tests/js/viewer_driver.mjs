@@ -49,6 +49,14 @@ export async function lightMeasure(page, tool, from, to = from) {
   return stage.locator('.measured').evaluate(it => ({ value: parseFloat(it.dataset.value), text: it.textContent }));
 }
 
+/** Delays those requests until the result is called. */
+export async function hold(page, address) {
+  let release;
+  const released = new Promise(resolve => (release = resolve));
+  await page.route(address, route => released.then(() => route.fallback()));
+  return release;
+}
+
 export const painted = viewer => viewer.waitForFunction(showsImage, LEVELS_MIN, { timeout: WAIT_MS, polling: POLL_MS });
 
 export const closeViewer = page => page.getByRole('button', { name: /^(Close the images|关闭影像并返回)$/ }).click();

@@ -3,20 +3,13 @@
 import assert from 'node:assert/strict';
 import { eventually, screenshot } from './chromium.mjs';
 import { button, field, see, studyMenu } from './console_driver.mjs';
+import { inFirstScreen } from './first_screen.mjs';
 import { greys, touch } from './phone_driver.mjs';
-import { closeViewer, lightImage, lightMeasure, shownImages, viewerFrame } from './viewer_driver.mjs';
+import { closeViewer, hold, lightImage, lightMeasure, shownImages, viewerFrame } from './viewer_driver.mjs';
 
 const study = (page, hasText) => page.locator('.timeline').getByRole('listitem').filter({ hasText });
 const open = (page, date) => button(study(page, date), '调阅').click();
 const texts = (scope, selector, expected) => eventually(async () => assert.deepEqual(await scope.locator(selector).allTextContents(), expected));
-
-/** Delays those requests until the result is called. */
-async function hold(page, address) {
-  let release;
-  const released = new Promise(resolve => (release = resolve));
-  await page.route(address, route => released.then(() => route.fallback()));
-  return release;
-}
 
 async function draftThenOriginal(page) {
   const [originals, ninth] = [await hold(page, /\/samples$/), await hold(page, /\/instances\/2\.25\.1\.2\.9\/frames\//)];
@@ -71,11 +64,80 @@ export async function lightViewer(page, shots) {
   assert.equal(await page.locator('.viewer iframe').count(), 0);
 }
 
+const showsImages = (page, ...images) => eventually(async () =>
+  assert.deepEqual(await page.locator('.light .stage').evaluateAll(stages => stages.map(stage => stage.dataset.image)), images.map(image => `2.25.${image}`)));
+
+async function compare(page, date, other) {
+  await (await studyMenu(study(page, date), '对比')).click();
+  await button(study(page, other), /对比/).click();
+  await lightImage(page, 1);
+}
+
+/** One study has a series for each knee, the right first. The other has one series, the left first. */
+export async function lightKnees(page, shots) {
+  await compare(page, '2019-09-01', '2018-09-01');
+  await showsImages(page, '7.1.1/1', '8.1.2/1');
+  await texts(page, '.remarks', ['右侧正位', '右侧正位']);
+  await texts(page, '.side-warning', ['']);
+  await button(page.locator('.series-list'), /左侧/).click();
+  await showsImages(page, '7.2.1/1', '8.1.2/1');
+  await inFirstScreen(page.getByText('对比的不是同一侧：2019-09-01 10:15 左侧，2018-09-01 10:15 右侧'));
+  await screenshot(page, shots, 'light-sides');
+  await button(page.locator('.pane').last(), '上一幅').click();
+  await showsImages(page, '7.2.1/1', '8.1.1/1');
+  await texts(page, '.side-warning', ['']);
+  await closeViewer(page);
+}
+
+async function scrollsThrough(page, series, images) {
+  await page.locator('.series-list').getByRole('button').nth(series).click();
+  for (const [at, [image, remarks]] of images.entries()) {
+    if (at) await button(page, '下一幅').click();
+    await showsImages(page, image);
+    await texts(page, '.remarks', [remarks]);
+  }
+}
+
+/** Phases whose numbering restarts, PET without a window, alternating echoes, and phases that alternate in one object. */
+export async function lightPhases(page, shots) {
+  const phase = number => `增强\n第 ${number} 期（共 2 期）`;
+  await open(page, '2017-09-01');
+  await lightImage(page);
+  await scrollsThrough(page, 0, [81, 82, 83, 71, 72, 73].map((image, at) => [`9.1.${image}/1`, phase(at < 3 ? 1 : 2)]));
+  await texts(page, '.geometry', ['层厚 5 mm\n层位 -10.0 mm']);
+  await inFirstScreen(page.locator('.stage'));
+  await screenshot(page, shots, 'light-phases');
+  await scrollsThrough(page, 2, [1, 3, 5, 2].map((image, at) => [`9.3.${image}/1`, `TE ${at < 3 ? 2.3 : 4.6} ms`]));
+  await scrollsThrough(page, 3, [1, 3, 2, 4].map((frame, at) => [`9.4.1/${frame}`, phase(at < 2 ? 1 : 2)]));
+
+  await page.locator('.series-list').getByRole('button').nth(1).click();
+  await see(page.locator('.light .window'), '窗宽 510 窗位 255');
+  const [first] = await greys(page, '1 / 3', [0.01]);
+  await button(page, '下一幅').click();
+  const [second] = await greys(page, '2 / 3', [0.01]);
+  assert(first > 40 && Math.abs(first - second) <= 2, `equal uptake has the greys ${first} and ${second}`);
+  await closeViewer(page);
+}
+
+/** The second study's pixels are half as large. */
+export async function lightScales(page) {
+  const widths = () => page.locator('.light .scale').evaluateAll(bars => bars.map(bar => Math.round((100 * parseFloat(bar.style.width)) / parseFloat(bar.textContent))));
+  await compare(page, '2023-09-01', '2016-09-01');
+  await showsImages(page, '3.2.1/1', '10.1.1/1');
+  const [fitted] = await widths();
+  await eventually(async () => assert.deepEqual(await widths(), [fitted, fitted]));
+  await button(page, '放大').click();
+  await eventually(async () => {
+    const [one, other] = await widths();
+    assert(one > fitted && one === other, `a millimetre has ${one} and ${other} hundredths of a pixel`);
+  });
+  await closeViewer(page);
+}
+
 /** The prior has thinner slices, runs the other way, and ends sooner. It then closes. */
 export async function lightComparison(page, shots) {
-  await (await studyMenu(study(page, '2025-06-01'), '对比')).click();
-  await button(study(page, '2024-03-15'), /对比/).click();
-  await lightImage(page, 1);
+  await compare(page, '2025-06-01', '2024-03-15');
+  await showsImages(page, '1.2.1/1', '2.3.16/1');
   const [newer, prior] = ['较新', '既往'].map(hasText => page.locator('.pane').filter({ hasText }));
   await field(newer, '图像').fill('3');
   await prior.locator('[data-image="2.25.2.3.12/1"]').waitFor();

@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict';
 import { eventually, screenshot } from './chromium.mjs';
 import { button, see } from './console_driver.mjs';
-import { shownImages } from './viewer_driver.mjs';
+import { inFirstScreen } from './first_screen.mjs';
+import { hold, shownImages } from './viewer_driver.mjs';
 
 export const pane = (viewer, at) => viewer.locator('[data-cy=viewport-pane]').nth(at);
 const run = (viewer, ...command) => viewer.evaluate(it => void window.commandsManager.run(...it), command);
@@ -119,6 +120,67 @@ async function linkedCt(viewer, shots, name) {
   await hasWidths(viewer, 2500, 400);
   await button(viewer, '同步调窗').click();
   await hasWidths(viewer, 2500, 2500);
+}
+
+/** It says how far it has come while the series are read, and then while the images load. */
+async function openSlowly(viewer, series) {
+  const page = viewer.page();
+  const steps = [[/\/metadata$/, '正在读取序列'], [/\/frames\/1$/, '正在加载图像']];
+  const releases = await Promise.all(steps.map(([address]) => hold(page, address)));
+  const opened = open(viewer, series);
+  for (const [at, [, text]] of steps.entries()) {
+    await see(viewer.locator('#tessera-progress'), text);
+    releases[at]();
+  }
+  await opened;
+  await viewer.locator('#tessera-progress').waitFor({ state: 'detached' });
+}
+
+/** The knees were exposed in a different order, and the prior has both in one series. */
+export async function knees(viewer, shots) {
+  const warning = viewer.locator('#tessera-sides');
+  await openSlowly(viewer, ['7.1', '8.1']);
+  await shownImages(viewer, shown => shown[1].instance === '2.25.8.1.2');
+  for (const at of [0, 1]) await see(pane(viewer, at), '右侧');
+  assert.equal(await warning.count(), 0);
+  await viewer.getByLabel('选择序列').selectOption({ label: '2/2 · 膝关节 · 左侧 · 正位 · 1 幅' });
+  await see(warning, '对比的不是同一侧：2019-09-01 左侧，2018-09-01 右侧');
+  await inFirstScreen(warning);
+  await screenshot(viewer.page(), shots, 'viewer-sides');
+}
+
+/** Phases whose numbering restarts, alternating echoes, and phases that alternate in one object. */
+export async function phases(viewer, shots) {
+  const order = () => viewer.evaluate(() => {
+    const { viewport } = window.cornerstone.getEnabledElement(document.querySelector('[data-cy=viewport-pane] [data-viewport-uid]'));
+    return viewport.getImageIds().map(id => /(\d+)\/frames\/(\d+)/.exec(id).slice(1).join('/')).join(' ');
+  });
+  for (const [image, expected, label] of [
+    ['9.1.71', '81/1 82/1 83/1 71/1 72/1 73/1', '第 2 期（共 2 期）'],
+    ['9.3.2', '1/1 3/1 5/1 2/1 4/1 6/1', 'TE 4.6 ms'],
+    ['9.4.1', '1/1 1/3 1/2 1/4', '第 1 期（共 2 期）'],
+  ]) {
+    await open(viewer, [image.slice(0, 3)], image);
+    assert.equal(await order(), expected);
+    await see(pane(viewer, 0), label);
+  }
+  await screenshot(viewer.page(), shots, 'viewer-phases');
+  await equalUptake(viewer);
+}
+
+/** PET without a stored window, whose second slice has another slope and a hotter spot. */
+async function equalUptake(viewer) {
+  const centreGrey = () => pane(viewer, 0).locator('canvas').evaluate(async canvas => {
+    for (let frame = 0; frame < 2; frame++) await new Promise(requestAnimationFrame);
+    return canvas.getContext('2d').getImageData(canvas.width / 2, canvas.height / 2, 1, 1).data[0];
+  });
+  await open(viewer, ['9.2'], '9.2.1');
+  await hasWidths(viewer, 510);
+  await wheel(viewer, 0, 2);
+  const last = await centreGrey();
+  await wheel(viewer, 0, -1);
+  const hottest = await centreGrey();
+  assert(last > 0 && Math.abs(last - hottest) <= 3, `equal uptake has the greys ${last} and ${hottest}`);
 }
 
 export async function comparisons(viewer, shots, name) {

@@ -99,6 +99,6 @@ export class Controls {
   private seriesList(): HTMLElement {
     const { source, stack } = this.viewer.active;
     return el('div', 'series-list', ...source.series.map(it =>
-      button(seriesName(it), () => this.viewer.chooseSeries(it), { class: 'written', 'aria-pressed': String(it.uid === stack.series.uid) })));
+      button(seriesName(source, it), () => this.viewer.chooseSeries(it), { class: 'written', 'aria-pressed': String(it.uid === stack.series.uid) })));
   }
 }

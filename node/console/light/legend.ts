@@ -1,7 +1,10 @@
-// Draws the patient's directions, the scale and the picture's quality over an image.
+// Draws over an image what it shows, the patient's directions, the scale and the picture's quality.
+import { type Description, isSectional } from './description';
 import { type Child, el } from './elements';
+import { imageLabels, sideLabel } from './labels';
+import { levelOf } from './order';
 import type { Picture } from './picture';
-import { isSectional, type Series } from './source';
+import type { Series, Slice } from './source';
 import { direction, t } from './text';
 import { CENTRE, type View } from './view';
 
@@ -9,10 +12,11 @@ const EDGES = ['left', 'top', 'right', 'bottom'];
 const SCALE_LENGTHS_MM = [200, 100, 50, 20, 10, 5, 2, 1];
 const SCALE_PX_MAX = 100;
 
-export function markers(picture: Picture, view: View): Child[] {
-  const { edges, laterality } = picture.legend;
+export function markers(picture: Picture, view: View, { phase }: Slice, description: Description): Child[] {
+  const { edges } = picture.legend;
+  const side = sideLabel(description);
   const remarks = [
-    laterality && t(laterality === 'L' ? 'leftSide' : 'rightSide'),
+    ...imageLabels({ description, phase }),
     picture.quality === 'original' && picture.lossy && t('lossy'),
     view.isMirrored && t('mirrored'),
     view.turns > 0 && t('rotated'),
@@ -20,9 +24,17 @@ export function markers(picture: Picture, view: View): Child[] {
   ];
   return [
     ...(edges ? view.orient(edges) : []).map((letters, at) => el('b', `edge ${EDGES[at]}`, direction(letters))),
-    el('b', 'remarks', remarks.filter(Boolean).join('\n')),
+    el('b', 'remarks', side && el('span', 'side', side), remarks.filter(Boolean).join('\n')),
     picture.quality === 'draft' && el('b', 'draft', t('draft')),
   ];
+}
+
+/** A slice's thickness and position. */
+export function geometry({ position }: Slice, description: Description): Child {
+  const { thickness } = description;
+  const level = levelOf({ position, description });
+  const lines = [thickness && t('thickness', { mm: Number(thickness.toFixed(2)) }), !Number.isNaN(level) && t('level', { mm: level.toFixed(1) })];
+  return !description.isScout && el('b', 'geometry', lines.filter(Boolean).join('\n'));
 }
 
 export function scaleBar(picture: Picture, view: View, series: Series): Child {

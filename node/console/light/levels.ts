@@ -1,4 +1,6 @@
 // Works out which slices of two series lie at the same level of the body.
+import { axisOf } from './description';
+import { dot } from './order';
 import type { Slice } from './source';
 
 const AXIAL = 2;
@@ -14,13 +16,10 @@ export interface Levels {
   high: number;
 }
 
-const dot = (one: number[], other: number[]): number => one.reduce((sum, it, axis) => sum + it * (other[axis] ?? 0), 0);
-
 export function levelsOf(slices: Slice[]): Levels {
   const { normal, position } = slices[slices.length >> 1] ?? {};
   if (!normal || !position) return { all: slices.map((_, at) => at), low: 0, high: slices.length - 1 };
-  const sizes = normal.map(Math.abs);
-  const axis = sizes.indexOf(Math.max(...sizes));
+  const axis = axisOf(normal);
   const all = slices.map(it =>
     (it.position && it.normal && Math.abs(dot(it.normal, normal)) > Math.SQRT1_2 ? dot(it.position, normal) * Math.sign(normal[axis]!) : NaN));
   const sorted = all.filter(Number.isFinite).sort((one, other) => one - other);
@@ -37,10 +36,11 @@ export function estimateOffset(one: Levels, other: Levels): number {
   return one.axis === AXIAL ? other.high - one.high : (other.low + other.high - one.low - one.high) / 2;
 }
 
-/** Of several phases, it stays in the one that is shown. */
-export function nearest({ all }: Levels, level: number, shown: number): number {
-  const cost = (at: number): number => (Number.isNaN(all[at]) ? Infinity : Math.abs(all[at]! - level) + 1e-6 * Math.abs(at - shown));
-  return all.reduce((best, _, at) => (cost(at) < cost(best) ? at : best), shown);
+/** The image nearest to a level, among those that are eligible. Of equals, the one nearest to the shown one. */
+export function nearest(levels: number[], level: number, shown: number, eligible: boolean[]): number {
+  const cost = (at: number): number =>
+    (Number.isNaN(levels[at]) || eligible[at] === false ? Infinity : Math.abs(levels[at]! - level) + 1e-6 * Math.abs(at - shown));
+  return levels.reduce((best, _, at) => (cost(at) < cost(best) ? at : best), shown);
 }
 
 export const isBeyond = ({ low, high }: Levels, level: number): boolean => level < low - MARGIN_MM || level > high + MARGIN_MM;

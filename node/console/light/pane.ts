@@ -1,11 +1,13 @@
 // One study on the screen: its caption, its picture, and the choice of series and slice.
+import type { Description } from './description';
 import { button, type Child, el, fill, joined } from './elements';
 import type { Frames } from './frames';
 import { type Drag, type Point, swipe, watchGestures } from './gestures';
-import { markers, scaleBar } from './legend';
+import { seriesLabels } from './labels';
+import { geometry, markers, scaleBar } from './legend';
 import { clamp } from './picture';
 import { Rulers } from './rulers';
-import { type Series, type Slice, sliceKey, type Source, type Window } from './source';
+import { examplesOf, type Series, type Slice, sliceKey, type Source, type Window } from './source';
 import { type Shown, Stack } from './stack';
 import { t, type TextKey } from './text';
 import { View } from './view';
@@ -32,15 +34,19 @@ export const DEFAULT_LOOK: Look = { name: 'original' };
 export interface Host {
   readonly tool: Tool;
   readonly frames: Frames;
-  readonly isComparing: boolean;
+  partnerOf(pane: Pane): Pane | undefined;
   activate(pane: Pane): void;
   chooseSeries(series: Series): void;
   chooseLook(look: Look): void;
+  onDrawn(): void;
   onTurned(pane: Pane): void;
   onListed(pane: Pane, hasMoved: boolean): void;
 }
 
-export const seriesName = (it: Series): string => t('seriesChoice', { name: joined([it.number, it.modality, it.description]), count: it.count });
+export function seriesName(source: Source, series: Series): string {
+  const labels = seriesLabels(examplesOf(source, series).map(example => example.description));
+  return t('seriesChoice', { name: joined([series.number, series.modality, series.description, ...labels]), count: series.count });
+}
 
 const ownWindow = ({ picture }: Shown): Window | null | undefined => (picture.quality === 'original' ? picture : picture.legend).window;
 
@@ -88,7 +94,7 @@ export class Pane {
     const { patient, date, hospital, series } = this.source;
     const age = !!date && !!other?.date && date !== other.date && (date < other.date ? 'prior' : 'newer');
     fill(this.caption, age && el('b', `age-${age}`, t(age)), el('b', 'written', patient), ' ', el('span', 'written', joined([date || t('undated'), hospital])));
-    fill(this.choice, ...series.map((it, at) => el('option', '', `${series.length > 1 ? `[${at + 1}/${series.length}] ` : ''}${seriesName(it)}`)));
+    fill(this.choice, ...series.map((it, at) => el('option', '', `${series.length > 1 ? `[${at + 1}/${series.length}] ` : ''}${seriesName(this.source, it)}`)));
     this.choice.selectedIndex = series.findIndex(it => it.uid === this.stack.series.uid);
   }
 
@@ -134,7 +140,9 @@ export class Pane {
   draw(): void {
     const { stack, stage, view, slider } = this;
     const { shown, count } = stack;
-    view.draw(shown?.picture, shown?.window);
+    const partner = this.host.partnerOf(this);
+    const fitted = view.fitPerMm;
+    view.draw(shown?.picture, shown?.window, partner?.view.fitPerMm);
     view.canvas.style.filter = `${this.look.filter ?? ''} ${view.isInverted ? 'invert(1)' : ''}`.trim();
     fill(this.overlay, ...(shown ? this.legend(shown) : []));
     fill(this.position, shown && `${stack.isListed ? stack.indexOf(shown.slice) + 1 : '…'} / ${count}`);
@@ -146,17 +154,27 @@ export class Pane {
       Object.assign(stage.dataset, { quality, image: sliceKey(shown.slice), shape: [columns, rows, aspect].join() });
     } else for (const name of ['quality', 'image', 'shape']) delete stage.dataset[name];
     this.drawStatus();
+    if (view.fitPerMm !== fitted) partner?.draw();
+    this.host.onDrawn();
+  }
+
+  /** Of the image on the screen. */
+  get description(): Description | undefined {
+    const { stack } = this;
+    return stack.shown && stack.descriptionOf(stack.shown);
   }
 
   private stackOf(series: Series, start?: Slice): Stack {
-    return new Stack(this.source, series, this.host.frames, this, { start, needsPlaces: this.host.isComparing });
+    return new Stack(this.source, series, this.host.frames, this, start);
   }
 
   private legend(shown: Shown): Child[] {
     const window = !this.look.filter && ownWindow(shown) && (shown.window ?? ownWindow(shown));
     const [centre = 0, width = 0] = (window || []).map(it => Number(it.toPrecision(4)));
+    const description = this.stack.descriptionOf(shown);
     return [
-      ...markers(shown.picture, this.view),
+      ...markers(shown.picture, this.view, shown.slice, description),
+      geometry(shown.slice, description),
       scaleBar(shown.picture, this.view, this.stack.series),
       window && el('b', 'window', t('windowValues', { centre, width })),
       ...this.rulers.draw(shown),
@@ -190,7 +208,7 @@ export class Pane {
   private dragWindow(x: number, y: number): void {
     if (!this.stack.shown) return;
     const own = ownWindow(this.stack.shown);
-    const [centre, width] = own ? this.look.window ?? own : this.look.colour ?? COLOUR_WINDOW;
+    const [centre, width] = own ? this.look.window ?? this.stack.shown.window ?? own : this.look.colour ?? COLOUR_WINDOW;
     const rounded = (value: number): number => (width > 300 ? Math.round(value) : Number(value.toPrecision(6)));
     const window: Window = [rounded(centre + (width * y) / WINDOW_DRAG_PX), clamp(rounded(width * 2 ** (x / WINDOW_DRAG_PX)), 1e-3, 1e9)];
     this.host.chooseLook(own ? { window } : { colour: window, filter: `brightness(${128 / Math.max(window[0], 16)}) contrast(${256 / window[1]})` });

@@ -53,7 +53,7 @@ const PIXEL_BYTES = { grey16: 2, float64: 8, rgb: 3 };
 
 export const clamp = (value: number, low: number, high: number): number => Math.min(Math.max(value, low), high);
 
-const legendOf = (response: Response): Legend => JSON.parse(response.headers.get('Tessera-Legend') ?? '{}');
+export const legendOf = (response: Response): Legend => JSON.parse(response.headers.get('Tessera-Legend') ?? '{}');
 
 /** Uses a data address, because older phones lack `createImageBitmap` and the console's policy forbids blobs. */
 export async function readDraft(response: Response): Promise<Draft> {

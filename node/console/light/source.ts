@@ -1,10 +1,11 @@
 // What the light viewer needs of a study. The console and the cloud film each implement it.
-import type { SeriesFacts } from './hanging';
+import { type Attributes, describe, type Description, type Window } from './description';
+import { inOrder, type Place } from './order';
 
-export type Window = [centre: number, width: number];
+export type { Window };
 
-/** One frame of an instance. */
-export interface Slice {
+/** One frame of an instance. It has a place once its series is listed. */
+export interface Slice extends Partial<Place> {
   uid: string;
   /** From 1. */
   frame: number;
@@ -12,7 +13,12 @@ export interface Slice {
   normal?: number[] | null;
   /** Its longer side in pixels, if known. */
   side?: number;
+  /** Only its header has arrived. */
+  missing?: boolean;
 }
+
+/** A frame as the node lists it. */
+export type Stated = Slice & { attributes: Attributes };
 
 export const sliceKey = ({ uid, frame }: Slice): string => `${uid}/${frame}`;
 
@@ -22,8 +28,8 @@ export interface Series {
   modality: string;
   description: string;
   count: number;
-  /** What else is known of it, for choosing the first series and its window. */
-  facts?: Partial<SeriesFacts>;
+  /** The frames that stand for it: the middle one, or each radiograph. */
+  examples: Stated[];
   /** The slice to show until the series is listed. */
   cover?: Slice;
   /** All slices, if they are known without a request. */
@@ -31,7 +37,9 @@ export interface Series {
 }
 
 export interface Listing {
-  frames: Slice[];
+  /** Those that all frames have in common. */
+  attributes: Attributes;
+  frames: Stated[];
   /** Objects that have not arrived, and whose place is unknown. */
   unlisted: number;
 }
@@ -56,6 +64,7 @@ export interface Rendering {
 export interface Source {
   uid: string;
   patient: string;
+  description: string;
   /** Sorts by time. Empty if unknown. */
   date: string;
   hospital: string;
@@ -71,7 +80,19 @@ export interface Source {
   explain(error: unknown): string;
 }
 
-/** Other images may be projections, which magnify the body. */
-export const isSectional = ({ modality }: Series): boolean => ['CT', 'MR', 'PT'].includes(modality);
+export const describeIn = (source: Source, series: Series, attributes: Attributes = {}): Description =>
+  describe({ ...attributes, Modality: series.modality, SeriesDescription: series.description, StudyDescription: source.description });
+
+const described = (source: Source, series: Series, { attributes, ...slice }: Stated, common?: Attributes): Slice & { description: Description } =>
+  ({ ...slice, description: describeIn(source, series, { ...common, ...attributes }) });
+
+export const examplesOf = (source: Source, series: Series): (Slice & { description: Description })[] =>
+  series.examples.map(example => described(source, series, example));
+
+/** In the order in which they are scrolled. */
+export const slicesOf = (source: Source, series: Series, { frames, attributes }: Listing): Slice[] =>
+  inOrder(frames.map(frame => described(source, series, frame, attributes)));
+
+export const hasPlace = (slice?: Slice): slice is Slice & Place => slice?.stack !== undefined;
 
 export const renderingQuery = ({ size, window }: Rendering): string => `${window ? `window=${window.join()}&` : ''}size=${size}`;

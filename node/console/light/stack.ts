@@ -1,7 +1,9 @@
 // A place in a series. Decides which frames to load, and which of those that have arrived to show.
+import type { Description } from './description';
 import { CACHED_BYTES_MAX, type Frames, type Job } from './frames';
-import { clamp, type Picture, readDraft, readOriginal } from './picture';
-import { renderingQuery, type Series, type Slice, sliceKey, type Source, type Window } from './source';
+import { clamp, legendOf, type Picture, readDraft, readOriginal } from './picture';
+import { describeIn, examplesOf, renderingQuery, type Series, type Slice, sliceKey, slicesOf, type Source, type Window } from './source';
+import { Windows } from './windows';
 
 /** The longer side of a draft while the reader scrolls, of the film's at rest, and of that when it is zoomed. */
 export const [SIZE_SMALL, SIZE, SIZE_ZOOMED] = [384, 1024, 2048];
@@ -13,14 +15,18 @@ const REST_MS = 250;
 const NEAR = [1, 2, -1, 3, 4, 5, 6, -2];
 const FAR = [...NEAR, ...Array.from({ length: 24 }, (_, at) => at + 7), -3, -4, -5, -6];
 const [PRELOADS_MAX, PRELOADS_ARRIVING_MAX] = [4, 2];
-/** For images that state no frame time, and the least that is used. */
-const [FRAME_MS, FRAME_MS_MIN] = [100, 16];
+/** The least that the node renders, for a draft of which only the legend is read. */
+const SIZE_PROBE = 64;
+/** For images that state no frame time. */
+const FRAME_MS = 100;
+/** A clip that is late by up to this catches up by leaving out frames. */
+const CATCH_UP_MS = 200;
 
 /** A picture never travels without its slice, so no label can belong to another one. */
 export interface Shown {
   picture: Picture;
   slice: Slice;
-  /** The window that was chosen for it. */
+  /** The reader's window, or else the series'. Without one, it has its own. */
   window?: Window;
 }
 
@@ -41,7 +47,13 @@ export class Stack {
   isPlaying = false;
   private frameError?: unknown;
   private listError?: unknown;
-  private needsList: boolean;
+  private needsList = true;
+  private readonly examples: Slice[];
+  private readonly windows: Windows;
+  /** Neither the reader nor the opening has chosen a slice. */
+  private isAtCover: boolean;
+  /** When the playing clip's present frame was due. */
+  private dueAt = 0;
   private listings = 0;
   /** Where the reader has turned before the series was listed. */
   private pending?: (index: number) => number;
@@ -56,11 +68,15 @@ export class Stack {
     readonly series: Series,
     private readonly frames: Frames,
     private readonly pane: { needs(): Needs; draw(): void; onListed(hasMoved: boolean): void; onPlayed(): void },
-    { start = series.cover, needsPlaces }: { start?: Slice; needsPlaces: boolean },
+    start?: Slice,
   ) {
-    this.slices = series.slices ?? (start ? [start] : []);
+    const first = start ?? series.cover;
+    this.slices = series.slices ?? (first ? [first] : []);
+    this.index = Math.max(this.indexOf(first), 0);
+    this.isAtCover = !start;
     this.isListed = !!series.slices;
-    this.needsList = !this.isListed || needsPlaces;
+    this.examples = examplesOf(source, series);
+    this.windows = new Windows(this.examples.length === 1 ? this.examples[0] : undefined);
   }
 
   get count(): number {
@@ -75,7 +91,14 @@ export class Stack {
     return this.slices.findIndex(it => it.uid === slice?.uid && it.frame === slice.frame);
   }
 
+  /** Until the series is listed, only what its name and the picture's legend say is known of most slices. */
+  descriptionOf({ slice, picture }: Shown): Description {
+    const listed = slice.description ?? this.examples.find(example => sliceKey(example) === sliceKey(slice))?.description;
+    return listed ?? describeIn(this.source, this.series, { ImageLaterality: picture.legend.laterality });
+  }
+
   turn(to: (index: number) => number): void {
+    this.isAtCover = false;
     if (!this.isListed) {
       const earlier = this.pending;
       this.pending = index => to(earlier ? earlier(index) : index);
@@ -90,6 +113,7 @@ export class Stack {
 
   togglePlay(): void {
     [this.isPlaying, this.direction] = [!this.isPlaying, 1];
+    this.dueAt = performance.now();
     this.load();
   }
 
@@ -115,7 +139,8 @@ export class Stack {
     clearTimeout(this.timer);
     this.frames.failures.clear();
     [this.isMoving, this.isStale] = [isMoving, false];
-    const [slice, needs, began] = [this.slices[this.index], this.pane.needs(), performance.now()];
+    const slice = this.slices[this.index];
+    const needs = this.pane.needs();
     if (!slice) {
       if (this.needsList) void this.list();
       return this.pane.draw();
@@ -133,9 +158,10 @@ export class Stack {
       // Listing pauses a transfer, so it waits for the first picture.
       if (!this.isBusy && this.needsList) void this.list();
       if (!isSettled) return;
+      void this.sampleWindow();
       clearTimeout(this.timer);
       ask(this.frames.get(wanted) ? [wanted] : [], preloads && !this.frameError ? this.neighbours(needs) : []);
-      if (!this.frameError) this.proceed(wanted === small, performance.now() - began);
+      if (!this.frameError) this.proceed(wanted === small);
     };
     onChange();
     if (isSettled) return;
@@ -143,7 +169,7 @@ export class Stack {
     if (wanted === original) this.after(LATE_MS, () => ask([wanted, small]));
   }
 
-  private jobs(slice: Slice, { window, isZoomed, isMeasuring }: Needs): Record<'original' | 'best' | 'sharp' | 'small', Job> {
+  private jobs(slice: Slice, { window = this.windows.of(slice), isZoomed, isMeasuring }: Needs): Record<'original' | 'best' | 'sharp' | 'small', Job> {
     const [{ source, series }, { side = Infinity }] = [this, slice];
     const key = `${source.uid}/${series.uid}/${sliceKey(slice)}`;
     const draft = (size: number): Job =>
@@ -171,14 +197,16 @@ export class Stack {
   private neighbours(needs: Needs): Job[] {
     const areDrafts = this.scrollsDrafts();
     const steps = areDrafts ? NEAR : FAR.slice(0, CACHED_BYTES_MAX / 3 / (this.shown?.picture.bytes ?? Infinity));
-    const jobs = steps.flatMap(step => this.slices[this.index + step * this.direction] ?? []).map(it => this.jobs(it, needs));
+    let ahead = this.index;
+    const indexes = steps.map(step => (this.isPlaying ? (ahead = this.following(ahead)) : this.index + step * this.direction));
+    const jobs = indexes.flatMap(index => this.slices[index] ?? []).map(slice => this.jobs(slice, needs));
     return jobs.map(({ original, small }) => (areDrafts && !this.frames.get(original) ? small : original));
   }
 
   private available(slice: Slice, needs: Needs): Shown | undefined {
     const { original, sharp, small } = this.jobs(slice, needs);
     const picture = this.kept(slice) ?? this.frames.get(original) ?? this.frames.get(sharp) ?? this.frames.get(small);
-    return picture && { picture, slice, window: needs.window };
+    return picture && { picture, slice, window: needs.window ?? this.windows.of(slice) };
   }
 
   /** Until the wanted slice has arrived, shows the nearest one on the way to it. */
@@ -197,22 +225,59 @@ export class Stack {
     this.timer = window.setTimeout(action, ms);
   }
 
-  private proceed(isSmall: boolean, waitedMs: number): void {
-    const frameMs = Math.max(this.shown?.picture.legend.frame_ms ?? FRAME_MS, FRAME_MS_MIN);
+  private proceed(isSmall: boolean): void {
     if (this.isStale) this.load(true, false);
-    else if (this.isPlaying) this.after(frameMs - waitedMs, () => this.playNext());
-    else if (isSmall) this.after(REST_MS, () => this.load());
+    else if (this.isPlaying) {
+      const now = performance.now();
+      const endsAt = Math.max(this.dueAt + this.frameMs(this.index, this.shown?.picture), now - CATCH_UP_MS);
+      this.after(endsAt - now, () => this.playNext(endsAt));
+    } else if (isSmall) this.after(REST_MS, () => this.load());
   }
 
-  /** A clip repeats by itself, and single images play as their series. */
-  private playNext(): void {
-    const { slices, index } = this;
-    const { uid } = slices[index]!;
+  /** A clip, or a heartbeat at one position, repeats by itself. Other single images play as their series. */
+  private following(index: number): number {
+    const { slices } = this;
+    const clipOf = (slice?: Slice): string | number | undefined => (slice?.description?.cardiacDelay === undefined ? slice?.uid : slice.stack);
+    const clip = clipOf(slices[index]);
     let first = index;
-    while (slices[index + 1]?.uid !== uid && slices[first - 1]?.uid === uid) first--;
-    this.index = first < index ? first : (index + 1) % slices.length;
+    while (clipOf(slices[index + 1]) !== clip && first > 0 && clipOf(slices[first - 1]) === clip) first--;
+    return first < index ? first : (index + 1) % slices.length;
+  }
+
+  private frameMs(index: number, picture?: Picture): number {
+    const delayAt = (at: number): number => this.slices[at]?.description?.cardiacDelay ?? NaN;
+    const times = [picture?.legend.frame_ms ?? NaN, delayAt(index + 1) - delayAt(index), delayAt(index) - delayAt(index - 1)];
+    return times.find(ms => ms > 0) ?? FRAME_MS;
+  }
+
+  /** Leaves out the frames whose time has passed, so that a slow computer keeps the clip's rate. */
+  private playNext(dueAt: number): void {
+    const needs = this.pane.needs();
+    const loaded = (index: number): Picture | undefined => this.available(this.slices[index]!, needs)?.picture;
+    const now = performance.now();
+    this.dueAt = dueAt;
+    this.index = this.following(this.index);
+    for (let skipped = 0; skipped < FAR.length; skipped++) {
+      const picture = loaded(this.index);
+      const next = this.following(this.index);
+      const endsAt = this.dueAt + this.frameMs(this.index, picture);
+      if (!picture || endsAt > now || next < this.index || !loaded(next)) break;
+      this.dueAt = endsAt;
+      this.index = next;
+    }
     this.pane.onPlayed();
     this.load(true);
+  }
+
+  /** A series without a stored window gets one once it is listed. */
+  private async sampleWindow(): Promise<void> {
+    const { shown, source, series } = this;
+    const own = shown?.picture.legend.window;
+    if (!own || shown.window) return;
+    const rangeOf = async (slice: Slice): Promise<Window | null | undefined> =>
+      legendOf(await source.draft(series, slice, { size: SIZE_PROBE }, new AbortController().signal)).window;
+    const isNew = await this.windows.sample(shown.slice, own, this.slices, rangeOf);
+    if (isNew && !this.isClosed && !this.isPlaying) this.load();
   }
 
   /** Stays on the same slice, whose number may change. */
@@ -226,9 +291,13 @@ export class Stack {
       return this.pane.draw();
     }
     const [current, pending] = [this.slices[this.index], this.pending];
-    [this.slices, this.unlisted, this.isListed, this.pending] = [listing.frames, listing.unlisted, true, undefined];
+    [this.slices, this.unlisted, this.isListed, this.pending] = [slicesOf(this.source, this.series, listing), listing.unlisted, true, undefined];
+    this.windows.learn(this.slices);
     if (this.indexOf(this.shown?.slice) < 0) this.shown = undefined;
     this.index = Math.max(this.indexOf(current), 0);
+    // Where the numbering restarts, the cover may be of any phase.
+    if (this.isAtCover && this.slices[this.index]?.stack) this.index = 0;
+    this.isAtCover = false;
     this.load();
     if (pending) this.turn(pending);
     this.pane.onListed(!!pending);

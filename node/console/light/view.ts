@@ -14,6 +14,8 @@ export class View {
   turns = 0;
   isMirrored = false;
   isInverted = false;
+  /** The screen's pixels for a millimetre at which the picture would just fit, if it has a scale. */
+  fitPerMm?: number;
   private offset = CENTRE;
   /** From the picture's pixels to the stage, whose origin is its centre. */
   private matrix = new DOMMatrix();
@@ -27,7 +29,9 @@ export class View {
 
   /** Scales the picture, and moves its point under `from` to `to`. */
   move(factor: number, from: Point, to: Point): void {
-    const [before, zoom] = [this.zoom, clamp(this.zoom * factor, 1, ZOOM_MAX)];
+    const before = this.zoom;
+    // Without the rounding, zooming in and out again might stop just short of 1.
+    const zoom = clamp(Number((before * factor).toFixed(9)), 1, ZOOM_MAX);
     const shift = (axis: keyof Point, side: number): number =>
       clamp(to[axis] - ((from[axis] - this.offset[axis]) * zoom) / before, (-side * zoom) / 2, (side * zoom) / 2);
     this.offset = factor < 1 && zoom === 1 ? CENTRE : { x: shift('x', this.canvas.clientWidth), y: shift('y', this.canvas.clientHeight) };
@@ -55,7 +59,8 @@ export class View {
     return this.matrix.inverse().transformPoint(point);
   }
 
-  draw(picture?: Picture, window?: Window): void {
+  /** @param otherPerMm The same as `fitPerMm`, of a compared picture. Both are drawn at the smaller scale. */
+  draw(picture?: Picture, window?: Window, otherPerMm = Infinity): void {
     const { canvas } = this;
     const { width, height } = canvas.getBoundingClientRect();
     const [across, down] = [Math.round(width * devicePixelRatio), Math.round(height * devicePixelRatio)];
@@ -63,10 +68,14 @@ export class View {
     const context = canvas.getContext('2d')!;
     context.setTransform(1, 0, 0, 1, 0, 0);
     context.clearRect(0, 0, across, down);
+    this.fitPerMm = undefined;
     if (!picture || !across || !down) return;
     const { columns, rows, aspect } = picture;
     const [wide, high] = this.turns % 2 ? [rows * aspect, columns] : [columns, rows * aspect];
-    const scale = this.zoom * Math.min(width / wide, height / high);
+    const fit = Math.min(width / wide, height / high);
+    const pixelMm = (picture.legend.width_mm ?? 0) / columns;
+    if (pixelMm) this.fitPerMm = fit / pixelMm;
+    const scale = this.zoom * (pixelMm ? Math.min(fit, otherPerMm * pixelMm) : fit);
     this.matrix = new DOMMatrix([this.isMirrored ? -1 : 1, 0, 0, 1, this.offset.x, this.offset.y])
       .rotate(90 * this.turns).scale(scale, scale * aspect).translate((1 - columns) / 2, (1 - rows) / 2);
     const { a, b, c, d, e, f } = new DOMMatrix([across / width, 0, 0, down / height, across / 2, down / 2]).multiply(this.matrix);

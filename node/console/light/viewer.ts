@@ -2,10 +2,13 @@
 import { Controls, CT_LOOKS } from './controls';
 import { el, fill } from './elements';
 import type { Frames } from './frames';
+import { sideWarning } from './labels';
 import { estimateOffset, isBeyond, type Levels, levelsOf, nearest } from './levels';
 import { openingOf } from './opening';
+import { counterparts } from './order';
 import { DEFAULT_LOOK, type Host, type Look, Pane, type Tool } from './pane';
-import type { Series, Slice, Source } from './source';
+import { hasPlace, type Series, type Slice, type Source } from './source';
+import { CENTRE } from './view';
 import './viewer.css';
 
 export interface Place {
@@ -13,6 +16,8 @@ export interface Place {
   series: string;
   slice: Slice;
 }
+
+const ZOOM_TOLERANCE = 1e-6;
 
 const refit = (root: ParentNode): void => root.querySelectorAll('.light .stage').forEach(it => it.dispatchEvent(new Event('refit')));
 
@@ -28,6 +33,7 @@ export class Viewer implements Host {
   private readonly element = el('div', 'light');
   private readonly controls = new Controls(this);
   private readonly mark = el('p', 'trace written');
+  private readonly warning = el('p', { class: 'side-warning', role: 'alert' });
   private readonly sizes = typeof ResizeObserver === 'undefined' ? undefined : new ResizeObserver(() => refit(this.element));
   private wantsLink = true;
   private levels: Levels[] = [];
@@ -42,7 +48,7 @@ export class Viewer implements Host {
     const opening = openingOf(sources, start);
     const named = sources.findIndex((it, at) => it.uid === start?.study && opening[at]!.series.uid === start.series);
     this.isComparing = sources.length > 1;
-    this.panes = sources.map((it, at) => new Pane(it, this, opening[at]!.series, at === named ? start?.slice : undefined));
+    this.panes = sources.map((it, at) => new Pane(it, this, opening[at]!.series, at === named ? start?.slice : opening[at]!.slice));
     this.panes.forEach((pane, at) => (pane.look = CT_LOOKS.find(it => it.name === opening[at]!.window) ?? DEFAULT_LOOK));
     this.leader = this.active = this.panes[Math.max(named, 0)]!;
     this.element.addEventListener('keydown', event => this.controls.onKey(event));
@@ -51,7 +57,8 @@ export class Viewer implements Host {
 
   /** The caller attaches the result at once. */
   draw(): HTMLElement {
-    fill(this.element, el('div', this.isComparing ? 'panes paired' : 'panes', ...this.panes.map(it => it.build())), this.controls.element, this.mark);
+    const panes = el('div', this.isComparing ? 'panes paired' : 'panes', ...this.panes.map(it => it.build()));
+    fill(this.element, el('div', 'screen', this.warning, panes), this.controls.element, this.mark);
     this.active.element.classList.add('chosen');
     this.refresh();
     void Promise.resolve().then(() => refit(this.element));
@@ -139,12 +146,21 @@ export class Viewer implements Host {
   }
 
   onListed(pane: Pane, hasMoved: boolean): void {
-    if (this.isComparing && this.panes.every(it => it.stack.isListed)) {
+    if (this.isComparing && this.panes.every(it => hasPlace(it.stack.slices[0]))) {
       this.levels = this.panes.map(it => levelsOf(it.stack.slices));
       this.estimate = estimateOffset(this.levels[0]!, this.levels[1]!);
       this.onTurned(hasMoved ? pane : this.leader);
     }
     this.controls.draw();
+  }
+
+  onDrawn(): void {
+    const { active } = this;
+    const partner = this.partnerOf(active);
+    if (!partner) return;
+    this.warnOfSides();
+    const ratio = active.view.zoom / partner.view.zoom;
+    if (active.view.fitPerMm && partner.view.fitPerMm && Math.abs(ratio - 1) > ZOOM_TOLERANCE) partner.move(ratio, CENTRE, CENTRE);
   }
 
   onTurned(leader: Pane): void {
@@ -154,12 +170,24 @@ export class Viewer implements Host {
     if (!follower || !this.isLinked || Number.isNaN(level)) return;
     const [levels, wasBeyond] = [this.levels[Number(isFirst)]!, follower.isBeyond];
     [follower.isBeyond, follower.stack.isPlaying] = [isBeyond(levels, level), false];
-    follower.stack.turn(index => nearest(levels, level, index));
+    const slice = leader.stack.slices[leader.stack.index];
+    const others = follower.stack.slices.filter(hasPlace);
+    follower.stack.turn(index => nearest(levels.all, level, index, hasPlace(slice) ? counterparts(slice, others, index) : []));
     if (follower.isBeyond !== wasBeyond) follower.draw();
   }
 
-  private partnerOf(pane: Pane): Pane | undefined {
+  partnerOf(pane: Pane): Pane | undefined {
     return this.panes.find(it => it !== pane);
+  }
+
+  private warnOfSides(): void {
+    const [one, other] = this.panes.map(pane => pane.description);
+    const warning = one && other && sideWarning(one, other, this.panes.map(pane => pane.source.date));
+    const text = warning?.text ?? '';
+    if (text === this.warning.textContent) return;
+    this.warning.textContent = text;
+    this.warning.classList.toggle('certain', !!warning?.isCertain);
+    if (!this.sizes) refit(this.element);
   }
 
   private levelOf(pane: Pane): number {

@@ -9,6 +9,7 @@ import { orderSlices } from './order';
 import { say } from './page';
 import { patch, patches, wrap } from './patch';
 import { chooseRenderer } from './processor';
+import { showProgress } from './progress';
 import { hookRequests, onRequest } from './requests';
 import { showScales } from './scale';
 import { arrangeScreen } from './screen';
@@ -16,6 +17,7 @@ import { adaptSegmentation } from './segments';
 import { ohif } from './services';
 import { watchSaving } from './session';
 import { markSides } from './sides';
+import { shareUptakeWindows } from './uptake';
 
 // OHIF's reset would turn a MONOCHROME1 radiograph into its negative.
 function keepPolarity() {
@@ -37,13 +39,15 @@ export function configure() {
   hookRequests();
   [adaptMetadata, adaptSegmentation, watchSaving].forEach(onRequest);
   patch('calibration', 'safety', calibrate);
-  patch('order', 'comfort', orderSlices);
+  patch('order', 'safety', orderSlices);
   patch('Modality LUT', 'safety', applyModalityLuts);
   patch('areas', 'safety', correctAreas);
   patch('polarity', 'safety', keepPolarity);
+  patch('uptake', 'safety', shareUptakeWindows);
   chooseRenderer();
   arrangeScreen();
   markSides();
   showScales();
+  showProgress();
   translate();
 }

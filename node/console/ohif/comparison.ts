@@ -1,9 +1,13 @@
-// Names the study on each pane of a comparison.
+// Names the study on each pane of a comparison, and warns if they show different sides.
+import { sideWarning } from '../light/labels';
 import { config } from './config';
-import { addStyle, isChinese, isReading, onTurn } from './page';
-import { allPanes, onDrawn } from './panes';
+import { placeIn } from './order';
+import { addStyle, create, isChinese, isReading, onTurn } from './page';
+import { allPanes, drawnImageId, onDrawn } from './panes';
 import { relyOn } from './patch';
 import { type DisplaySet, type Instance, ohif } from './services';
+
+const dateOf = ({ StudyDate = '' }: Instance) => StudyDate.replace(/^(\d{4})(\d\d)/, '$1-$2-');
 
 /** A study's date and time, and whether it is older than another one that is open. */
 function studyCaption(instance: Instance, sets: DisplaySet[]) {
@@ -13,8 +17,35 @@ function studyCaption(instance: Instance, sets: DisplaySet[]) {
   const others = sets.filter(it => it.StudyInstanceUID !== instance.StudyInstanceUID && it.numImageFrames && it.instance?.StudyDate).map(it => time(it.instance));
   const isOlder = others.some(it => it > time(instance));
   const age = isOlder ? older : others.some(it => it < time(instance)) && newer;
-  const parts = [age, instance.StudyDate.replace(/^(\d{4})(\d\d)/, '$1-$2-'), /^(\d\d):?(\d\d)/.exec(instance.StudyTime ?? '')?.slice(1).join(':')];
+  const parts = [age, dateOf(instance), /^(\d\d):?(\d\d)/.exec(instance.StudyTime ?? '')?.slice(1).join(':')];
   return { text: parts.filter(Boolean).join(' '), isOlder };
+}
+
+/** Of several panes of each study, it is enough that two show the same side. */
+function currentWarning() {
+  const images = allPanes().flatMap(({ series, viewport }) => placeIn(series, drawnImageId(viewport)) ?? []);
+  const study = images[0]?.instance.StudyInstanceUID;
+  const own = images.filter(image => image.instance.StudyInstanceUID === study);
+  const others = images.filter(image => !own.includes(image));
+  const warnings = own.flatMap(one => others.map(other => sideWarning(one.description, other.description, [dateOf(one.instance), dateOf(other.instance)])));
+  return warnings.every(Boolean) ? warnings[0] : undefined;
+}
+
+export function warnOfSides() {
+  const banner = create('div', { id: 'tessera-sides' });
+  banner.setAttribute('role', 'alert');
+  addStyle(`
+    #tessera-sides { position: fixed; inset: auto 0 calc(var(--mark) + 4px); z-index: 9996; width: fit-content; margin: auto; padding: 5px 20px; border-radius: 6px;
+      background: #ffd54a; color: #000; text-align: center; font: 600 18px/26px sans-serif }
+    #tessera-sides.certain { background: #c62828; color: #fff }`);
+  onDrawn(() => {
+    const warning = currentWarning();
+    if (!warning) return banner.remove();
+    if (banner.textContent !== warning.text) banner.textContent = warning.text;
+    banner.classList.toggle('certain', warning.isCertain);
+    if (!banner.isConnected) document.documentElement.append(banner);
+  });
+  onTurn('leave', () => banner.remove());
 }
 
 export function captionStudies() {

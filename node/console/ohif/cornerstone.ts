@@ -135,7 +135,7 @@ export interface Cornerstone {
     addProvider(provide: (type: string, imageId: unknown) => object | undefined, priority: number): void;
   };
   cache: { purgeCache(): void; putImageLoadObject(imageId: string, load: { promise: Promise<Image> }): unknown };
-  imageLoader: { createAndCacheLocalImage(id: string, options: object): Image };
+  imageLoader: { createAndCacheLocalImage(id: string, options: object): Image; loadAndCacheImage(id: string): Promise<Image> };
   getConfiguration(): { rendering: { webGlContextCount: number } };
   getEnabledElement(element: EventTarget | null): { viewport: Viewport } | undefined;
   getEnabledElements(): ({ viewport: Viewport } | undefined)[];
@@ -143,7 +143,10 @@ export interface Cornerstone {
   utilities: {
     VoxelManager: { createImageVoxelManager(pixels: { scalarData: Uint16Array; width: number; height: number }): Image['voxelManager'] };
     genericMetadataProvider: { add(imageId: string, entry: object): void };
-    windowLevel: { toWindowLevel(lower?: number, upper?: number): { windowWidth: number; windowCenter: number } };
+    windowLevel: {
+      toWindowLevel(lower?: number, upper?: number): { windowWidth: number; windowCenter: number };
+      toLowHighRange(width: number, centre: number): Range;
+    };
     jumpToSlice(element: HTMLElement, options: { imageIndex: number; debounceLoading: boolean }): Promise<void>;
     renderToCanvasGPU(canvas: HTMLCanvasElement, image: Image): Promise<unknown>;
   };

@@ -1,9 +1,12 @@
 // Links the first pane with the first one that shows another study, and on the reading screen also with its own study's
 // parallel series. Whichever pane changes, leads.
+import { nearest } from '../light/levels';
+import { counterparts } from '../light/order';
 import { addButton } from './bar';
 import type { Stack } from './cornerstone';
 import { axesOf, type Axis, cosines, cross, dot, type Vector, vector } from './geometry';
 import { addShortcut } from './keys';
+import { imagesOf } from './order';
 import { addStyle, create, frame, isReading, onTurn, say } from './page';
 import { allPanes, drawnImageId, hasPanes, isNamed, isStack, type Pane } from './panes';
 import { needMethods, patch } from './patch';
@@ -46,12 +49,6 @@ function estimateOffset([one, other]: Pair<Levels>) {
   if (!one.normal || !other.normal) return 0;
   if (one.frame && one.frame === other.frame && dot(one.normal, other.normal) > PARALLEL_MIN && low < otherHigh && otherLow < high) return 0;
   return one.axis === AXIAL ? otherHigh - high : (otherLow + otherHigh - low - high) / 2;
-}
-
-/** The image nearest to a level. Of several phases, it stays in the one that is shown. */
-function nearest(levels: number[], level: number, shown: number) {
-  const cost = (at: number) => (Number.isNaN(levels[at]) ? Infinity : Math.abs(levels[at]! - level) + 1e-6 * Math.abs(at - shown));
-  return levels.reduce((best, _, at) => (cost(at) < cost(best) ? at : best), shown);
 }
 
 /** CT values mean the same on every scanner. Others do not, so each image's own window changes in proportion. */
@@ -128,7 +125,9 @@ class Link {
     const MARGIN = 5;
     const [follower, stack, offset] = [this.panes[opposite(leader)], this.stacks[opposite(leader)], this.offsets.get(this.key) ?? this.estimate ?? 0];
     const [level, [low, high]] = [this.level(leader) + (leader ? -offset : offset), extent(stack)];
-    const steps = nearest(stack.levels, level, follower.index) - follower.viewport.getTargetImageIdIndex();
+    const image = imagesOf(this.panes[leader].series)[this.panes[leader].index];
+    const eligible = image ? counterparts(image, imagesOf(follower.series), follower.index) : [];
+    const steps = nearest(stack.levels, level, follower.index, eligible) - follower.viewport.getTargetImageIdIndex();
     this.beyond = level < low - MARGIN || level > high + MARGIN ? follower : undefined;
     // A resize would undo a debounced step, and that would look like the user's.
     if (steps) follower.viewport.scroll(steps, false);

@@ -1,10 +1,11 @@
 // Hanging protocols: the series, image and window with which each pane opens.
 import { bestPair, ctWindow, type Hung, layout, principal, type WindowName, WINDOWS } from '../light/hanging';
+import { imagesOf } from './order';
 import { isReading, parameter } from './page';
 import { isNamed } from './panes';
 import { need, wrap } from './patch';
 import { type Series, seriesOf } from './series';
-import { type Cell, type DisplaySet, type Instance, ohif, type Protocol } from './services';
+import { type Cell, type DisplaySet, ohif, type Protocol } from './services';
 
 const COMPARISON = '@ohif/hpCompare';
 
@@ -13,12 +14,12 @@ const namesStart = () => ['initialSeriesInstanceUID', 'initialSopInstanceUID'].s
 
 /** Where the image and frame that the address names are in a pane. OHIF's own function counts objects, not frames. */
 function startIn([set]: DisplaySet[]) {
-  const [instances, named] = [set?.instances ?? [], parameter('initialSopInstanceUID')];
-  const frames = (it?: Instance) => Number(it?.NumberOfFrames) || 1;
-  const at = instances.findIndex(it => named.includes(it.SOPInstanceUID));
-  if (at < 0) return undefined;
-  const number = Math.min(Math.max(parseInt(parameter('initialFrame').join()) || 1, 1), frames(instances[at]));
-  return { index: instances.slice(0, at).reduce((sum, it) => sum + frames(it), number - 1), useOnce: true };
+  const named = parameter('initialSopInstanceUID');
+  const images = imagesOf(set);
+  const frames = images.filter(image => named.includes(image.uid));
+  const frame = Math.min(Math.max(parseInt(parameter('initialFrame').join()) || 1, 1), frames.length);
+  const start = frames.find(image => image.frame === frame);
+  return start && { index: images.indexOf(start), useOnce: true };
 }
 
 /** A series that the address names is always taken, with its own window. */

@@ -1,43 +1,29 @@
 // Describes OHIF's series, and offers them in a list that needs no side panel.
+import { describe } from '../light/description';
 import type { SeriesFacts } from '../light/hanging';
+import { seriesLabels } from '../light/labels';
+import { imagesOf } from './order';
 import { create, parameter, say } from './page';
 import type { Pane } from './panes';
 import { type DisplaySet, ohif } from './services';
 
 export type Series = SeriesFacts & { set: DisplaySet };
 
-function describe(set: DisplaySet): Series {
-  const SECONDARY_CAPTURE = '1.2.840.10008.5.1.4.1.1.7';
-  // A reformatted series may start with a scout.
-  const middle = set.instances?.[set.instances.length >> 1];
-  const it = (middle?.imageId && ohif.cornerstone.metaData.get('instance', middle.imageId)) || middle;
-  const first = (values: unknown) => parseFloat(String(values));
-  return {
-    set,
-    modality: set.Modality,
-    images: set.unsupported || set.isDerivedDisplaySet ? 0 : (set.numImageFrames ?? 0),
-    description: set.SeriesDescription,
-    studyDescription: it?.StudyDescription,
-    bodyPart: it?.BodyPartExamined,
-    imageType: String(it?.ImageType),
-    isScreenshot: it?.SOPClassUID?.startsWith(SECONDARY_CAPTURE),
-    orientation: it?.ImageOrientationPatient,
-    laterality: it?.ImageLaterality ?? it?.Laterality,
-    view: it?.ViewPosition,
-    echoTime: first(it?.EchoTime),
-    windowWidth: first(it?.WindowWidth),
-    windowCentre: first(it?.WindowCenter),
-    hasContrast: !!it?.ContrastBolusAgent,
-  };
+/** By its middle image, as in the node's outline, since a reformatted series may start with a scout. */
+function describeSeries(set: DisplaySet): Series {
+  const numbered = imagesOf(set).map(image => image.description).sort((one, other) => Number(one.number) - Number(other.number));
+  const description = numbered[numbered.length >> 1] ?? describe(set);
+  return { ...description, set, images: set.unsupported || set.isDerivedDisplaySet ? 0 : (set.numImageFrames ?? 0) };
 }
 
 /** By number. */
 export const seriesOf = (study?: string) =>
-  ohif.services.displaySetService.getActiveDisplaySets().filter(it => it.StudyInstanceUID === study).sort((a, b) => a.SeriesNumber - b.SeriesNumber).map(describe);
+  ohif.services.displaySetService.getActiveDisplaySets().filter(it => it.StudyInstanceUID === study).sort((a, b) => a.SeriesNumber - b.SeriesNumber).map(describeSeries);
 
-function option({ set, modality, description, view, images }: Series, at: number, all: Series[]) {
+function option(series: Series, at: number, all: Series[]) {
+  const { set, modality, name, images } = series;
   const size = ['SR', 'DOC'].includes(modality) ? say('报告', 'report') : images && say(`${images} 幅`, images > 1 ? `${images} images` : '1 image');
-  const label = [`${at + 1}/${all.length}`, description || view || modality, size].filter(Boolean).join(' · ');
+  const label = [`${at + 1}/${all.length}`, name ?? modality, ...seriesLabels([series]), size].filter(Boolean).join(' · ');
   return create('option', { label, value: set.displaySetInstanceUID, disabled: !!set.unsupported });
 }
 

@@ -5,10 +5,9 @@ import type { Vector } from './geometry';
 type NameGroups = { Alphabetic?: string; Ideographic?: string };
 type Texts =
   | 'PatientID' | 'PatientSex' | 'PatientAge' | 'InstitutionName' | 'StudyDate' | 'StudyTime' | 'StudyDescription' | 'Modality'
-  | 'BodyPartExamined' | 'ViewPosition' | 'Laterality' | 'ImageLaterality' | 'FrameLaterality' | 'ContrastBolusAgent'
   | 'SOPClassUID' | 'FrameOfReferenceUID' | 'SegmentationType' | 'PixelSpacingCalibrationType' | 'RescaleType' | 'imageId';
 type Numbers =
-  | 'SeriesNumber' | 'InstanceNumber' | 'Rows' | 'Columns' | 'NumberOfFrames' | 'MaximumFractionalValue' | 'EchoTime'
+  | 'SeriesNumber' | 'InstanceNumber' | 'Rows' | 'Columns' | 'NumberOfFrames' | 'MaximumFractionalValue'
   | 'PixelRepresentation' | 'RescaleSlope' | 'RescaleIntercept' | 'EstimatedRadiographicMagnificationFactor';
 
 export interface ModalityLut {
@@ -30,7 +29,6 @@ export interface Instance extends Partial<Record<Texts, string> & Record<Numbers
   SequenceOfUltrasoundRegions?: object[];
   ModalityLUTSequence?: ModalityLut[];
   WindowWidth?: number | number[];
-  WindowCenter?: number | number[];
 }
 
 /** A series, or the part of one that a pane can show. */
@@ -120,12 +118,20 @@ export interface Extension {
   getCommandsModule?(): { defaultContext: string; definitions: Record<string, (options: never) => void> };
 }
 
+interface DataSource {
+  getImageIdsForInstance(image: { instance: Instance; frame?: number }): string;
+  getImageIdsForDisplaySet(set: DisplaySet): string[];
+}
+
 interface Globals {
   services: Services;
   cornerstone: Cornerstone;
   cornerstoneTools: Tools;
   commandsManager: { run(name: string, options?: object): unknown };
-  extensionManager: { appConfig: { loadedModes: { routeName: string; extensions: object }[]; peerImport(name: string): Promise<unknown> } };
+  extensionManager: {
+    appConfig: { loadedModes: { routeName: string; extensions: object }[]; peerImport(name: string): Promise<unknown> };
+    getActiveDataSource(): [DataSource];
+  };
 }
 
 /** OHIF publishes these before it registers the configured extensions. */

@@ -1,9 +1,12 @@
-// Marks the patient's directions at the four edges of each pane, by the rules of the node's own renderings (legend.rs).
+// Marks the patient's directions at the four edges of each pane, by the rules of the node's own renderings (legend.rs),
+// and says what its image shows.
 // OHIF's markers ignore Patient Orientation, and are missing until the camera has moved.
+import { imageLabels, sideLabel } from '../light/labels';
 import type { Viewport } from './cornerstone';
 import { axesOf, between, type Point, type Vector, vector } from './geometry';
+import { placeIn } from './order';
 import { addStyle, isChinese } from './page';
-import { onDrawn } from './panes';
+import { allPanes, onDrawn } from './panes';
 import { type Instance, ohif } from './services';
 
 /** Each axis of the patient's coordinates, in its positive and its negative direction. */
@@ -37,10 +40,8 @@ function edges(viewport: Viewport, instance?: Instance) {
 }
 
 export function markSides() {
-  const PLACES = ['left', 'top', 'right', 'bottom', 'laterality'];
+  const PLACES = ['left', 'top', 'right', 'bottom', 'laterality', 'labels'];
   const CHINESE: Record<string, string> = { L: '左', R: '右', P: '后', A: '前', H: '头', F: '足' };
-  /** Of a paired body part. */
-  const sides: Record<string, string> = isChinese ? { L: '左侧', R: '右侧' } : { L: 'Left side', R: 'Right side' };
   const named = (letters = '') => (isChinese && letters ? `${letters} ${letters.replace(/./g, it => CHINESE[it] ?? it)}` : letters);
   addStyle(`
     .ViewportOrientationMarkers { display: none }
@@ -49,14 +50,18 @@ export function markSides() {
     [data-tessera-side=right] { right: 20px; top: calc(50% - 10px) }
     [data-tessera-side=top] { top: 4px; left: 50%; transform: translateX(-50%) }
     [data-tessera-side=bottom] { bottom: 4px; left: 50%; transform: translateX(-50%) }
-    [data-tessera-side=laterality] { bottom: 56px; left: 50%; transform: translateX(-50%) }`);
+    [data-tessera-side=laterality] { top: 76px; left: 8px; font-size: 20px; line-height: 26px }
+    [data-tessera-side=labels] { top: 76px; left: 8px; white-space: pre }
+    [data-tessera-side=laterality]:not(:empty) + [data-tessera-side=labels] { top: 102px }`);
 
   onDrawn(viewport => {
     const imageId = viewport.getCornerstoneImage?.()?.imageId;
     const instance = imageId ? ohif.cornerstone.metaData.get('instance', imageId) : undefined;
     const hasImage = (instance || ['orthographic', 'volume3d'].includes(viewport.type)) && viewport.getImageData();
     const texts = hasImage ? edges(viewport, instance).map(named) : [];
-    texts[PLACES.indexOf('laterality')] = sides[instance?.FrameLaterality || instance?.ImageLaterality || instance?.Laterality || ''] ?? '';
+    const image = placeIn(allPanes().find(pane => pane.id === viewport.id)?.series, imageId);
+    texts[PLACES.indexOf('laterality')] = (image && sideLabel(image.description)) ?? '';
+    texts[PLACES.indexOf('labels')] = image ? imageLabels(image).join('\n') : '';
     PLACES.forEach((place, at) => {
       const marker = viewport.element.querySelector<HTMLElement>(`[data-tessera-side=${place}]`) ?? viewport.element.appendChild(document.createElement('b'));
       marker.dataset.tesseraSide ??= place;

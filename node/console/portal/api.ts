@@ -1,4 +1,5 @@
 // Calls the portal's routes. Addresses are relative, so the page works under any path prefix.
+import type { Stated } from '../light/source';
 
 const TIMEOUT_MS = 45_000;
 /** How often a read is sent while the node is busy, or is fetching the study from the PACS. */
@@ -19,6 +20,7 @@ export interface Series {
   modality: string;
   description: string;
   instances: { uid: string; frames: number; rows: number; columns: number }[];
+  examples: Stated[];
 }
 
 export interface Report {

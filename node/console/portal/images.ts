@@ -1,6 +1,6 @@
 // Gives the light viewer a film's study.
 import { Frames } from '../light/frames';
-import { renderingQuery, type Slice, sliceKey, type Source } from '../light/source';
+import { type Listing, renderingQuery, type Slice, sliceKey, type Source } from '../light/source';
 import { SIZE_SMALL } from '../light/stack';
 import { Viewer } from '../light/viewer';
 import { call, fetchFrame, type Series, type Study } from './api';
@@ -17,11 +17,11 @@ export const imageCount = (series: Series): number => series.instances.reduce((s
 const slicesOf = ({ instances }: Series): Slice[] =>
   instances.flatMap(it => Array.from({ length: it.frames }, (_, at) => ({ uid: it.uid, frame: at + 1, side: Math.max(it.rows, it.columns) })));
 
-/** Adds the positions, which a film's summary lacks, and keeps its order. */
-async function placed(slices: Slice[], seriesPath: string): Promise<Slice[]> {
-  const outline = await call<{ frames: Slice[] }>('GET', `${seriesPath}/outline`);
-  const places = new Map(outline.frames.map(it => [sliceKey(it), it]));
-  return slices.map(slice => ({ ...places.get(sliceKey(slice)), ...slice }));
+/** A film's summary lacks the slices' positions, and its outline their sizes. */
+async function listed(slices: Slice[], seriesPath: string): Promise<Listing> {
+  const listing = await call<Listing>('GET', `${seriesPath}/outline`);
+  const known = new Map(slices.map(slice => [sliceKey(slice), slice]));
+  return { ...listing, frames: listing.frames.map(frame => ({ ...known.get(sliceKey(frame)), ...frame })) };
 }
 
 function sourceOf([path, study]: [string, Study]): Source {
@@ -29,11 +29,12 @@ function sourceOf([path, study]: [string, Study]): Source {
   return {
     uid: path,
     patient: formatName(study.patient_name),
+    description: study.description,
     date: formatDate(study.study_date),
     hospital: study.hospital,
     series: study.series.map((it, at) => ({ ...it, uid: String(at), count: imageCount(it), slices: slicesOf(it) })),
     isFilm: true,
-    list: async ({ uid, slices = [] }) => ({ frames: await placed(slices, `${path}/series/${study.series[Number(uid)]?.uid}`), unlisted: 0 }),
+    list: ({ uid, slices = [] }) => listed(slices, `${path}/series/${study.series[Number(uid)]?.uid}`),
     draft: (_, slice, how, signal) => fetchFrame(`${pathOf(slice)}?${renderingQuery(how)}${how.size === SIZE_SMALL ? '&draft=true' : ''}`, signal),
     samples: (_, slice, signal) => fetchFrame(`${pathOf(slice)}/samples`, signal),
     explain,

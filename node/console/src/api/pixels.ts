@@ -1,5 +1,5 @@
 // The routes behind the light viewer. They stand beside DICOMweb, so the OpenAPI document lacks them.
-import { type Listing, renderingQuery, type Series, type Slice, type Source } from '../../light/source';
+import { type Listing, renderingQuery, type Series, type Slice, type Source, type Stated } from '../../light/source';
 import { sessionEvents } from './client';
 
 /** A busy node answers 503 at once, and is asked again for this long. */
@@ -19,12 +19,10 @@ export interface Arrival {
 
 export interface Outline extends Record<'patient_name' | 'patient_id' | 'sex' | 'age' | 'study_date' | 'study_time' | 'description' | 'hospital', string> {
   arrival: Arrival;
-  series: (Record<'uid' | 'number' | 'modality' | 'description' | 'body_part', string> & {
+  series: (Record<'uid' | 'number' | 'modality' | 'description', string> & {
     images: number;
     missing: number;
-    is_scout: boolean;
-    orientation: number[] | null;
-    window: [centre: number, width: number] | null;
+    examples: Stated[];
     /** The instance that can be had soonest. */
     cover: string | null;
     others: { uid: string; kind: 'report' | 'video' | 'annotation' | 'other' }[];

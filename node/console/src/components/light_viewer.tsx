@@ -32,11 +32,6 @@ interface Props {
 
 const failureOf = (error: unknown) => FAILURES[statusOf(error)] ?? 'lightAbsent';
 
-const factsOf = ({ body_part, is_scout, orientation, window }: Outline['series'][number], { description }: Outline) => ({
-  studyDescription: description, bodyPart: body_part, imageType: is_scout ? 'LOCALIZER' : '',
-  orientation: orientation ?? undefined, windowCentre: window?.[0], windowWidth: window?.[1],
-});
-
 function sourceOf(study: string, outline: Outline, { t, term }: ReturnType<typeof useText>): Source {
   const unit = (['Y', 'M', 'W', 'D'] as const).find(it => outline.age.endsWith(it));
   const time = /^(\d\d):?(\d\d)/.exec(outline.study_time)?.slice(1).join(':') ?? '';
@@ -44,10 +39,11 @@ function sourceOf(study: string, outline: Outline, { t, term }: ReturnType<typeo
   return {
     ...pixelsOf(study),
     patient: joined([formatName(outline.patient_name), outline.sex && term('sex', outline.sex), age, outline.patient_id]),
+    description: outline.description,
     date: outline.study_date && `${formatDate(outline.study_date)} ${time}`.trim(),
     hospital: outline.hospital,
     series: outline.series.filter(it => it.images)
-      .map(it => ({ ...it, count: it.images, facts: factsOf(it, outline), cover: it.cover ? { uid: it.cover, frame: 1 } : undefined })),
+      .map(it => ({ ...it, count: it.images, cover: it.cover ? { uid: it.cover, frame: 1 } : undefined })),
     isArriving: outline.arrival.state !== 'complete',
     explain: error => t(failureOf(error)),
   };

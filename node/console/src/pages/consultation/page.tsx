@@ -16,11 +16,12 @@ import { AlgorithmCard } from '../algorithms/results';
 import { TeachFromCase } from '../teaching/adding';
 import { Interruption } from './banner';
 import { useIsVisible } from './changes';
+import { priorToCompare, qualityOf } from './comparison';
 import { CriticalFindings } from './critical';
 import { Discussion } from './discussion';
 import { Writing } from './editor';
 import { Heading } from './heading';
-import { useCaseHistory } from './history';
+import { type CaseHistory, useCaseHistory } from './history';
 import { Doubt } from './identity';
 import { Images, ImageTools, type Show, type ShownPlace, useIsViewable, type View } from './images';
 import { useMarks } from './marks';
@@ -72,11 +73,12 @@ function Outline({ of }: { of: Case }) {
 }
 
 /** The study beside its best prior, if there is room. One that arrives after the reader has begun does not change the screen. */
-function useFirstView({ studies, priors }: Case, hasRoom: boolean): View {
-  const [main, best] = [studies[0]!.study_uid, hasRoom ? priors?.comparison : undefined];
+function useFirstView(of: Case, { assessmentOf }: CaseHistory, hasRoom: boolean): View {
+  const main = of.studies[0]!.study_uid;
+  const best = hasRoom ? priorToCompare(of, assessmentOf) : undefined;
   const [prior, setPrior] = useState(best);
-  const isClosed = !!prior && !studies.some(it => it.study_uid === prior && it.here);
-  if (prior !== best && (isClosed || !hasViewed(main))) setPrior(best);
+  const isUnfit = !!prior && (!of.studies.some(it => it.study_uid === prior && it.here) || qualityOf(assessmentOf(prior)) === 'failed');
+  if (prior !== best && (isUnfit || !hasViewed(main))) setPrior(best);
   return useMemo(() => ({ uids: prior ? [main, prior] : [main] }), [main, prior]);
 }
 
@@ -93,7 +95,8 @@ function CaseView({ of }: { of: Case }) {
   const needsOhif = hasSecondScreen || !!meeting.mode;
   const isLight = !needsOhif && (prefersLight ?? !(isWide && (isRadiologist || !!of.summary.own || of.has_meeting)));
   const [chosen, setView] = useState<View | 'hidden'>();
-  const [first, history] = [useFirstView(of, isWide || hasSecondScreen), useCaseHistory(of)];
+  const history = useCaseHistory(of);
+  const first = useFirstView(of, history, isWide || hasSecondScreen);
   const view = chosen === 'hidden' ? undefined : (chosen ?? (isWriter ? first : undefined));
   const show: Show = (uids, image, frame) => {
     meeting.live.lookAway();

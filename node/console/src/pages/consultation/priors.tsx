@@ -11,6 +11,7 @@ import { useText } from '../../i18n';
 import { NewerStudy, useStudyName } from '../patients/newer';
 import { RefusalNotice } from '../patients/refusal';
 import { ReportsDialog } from '../reports/reading';
+import { qualityOf } from './comparison';
 import { type CaseHistory, fetchPrior } from './history';
 import { studyOf } from './summary';
 
@@ -30,7 +31,7 @@ export function PriorBar({ of, history }: Props) {
   function prior(it: Study) {
     const words = { date: formatDate(it.study_date) };
     const assessment = history.assessmentOf(it.study_uid);
-    const isPoor = assessment?.grade ? assessment.grade === 'D' : assessment?.result === 'fail';
+    const isPoor = qualityOf(assessment) === 'failed';
     const label = t(assessment?.has_report === false ? 'priorWithoutReport' : 'priorReport', words) + (isPoor ? t('priorPoor') : '');
     if (it.here) return <PriorReport key={it.study_uid} {...{ of, history, label }} study={it} />;
     const isRefused = !!history.refusalOf(it.study_uid);
