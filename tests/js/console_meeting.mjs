@@ -221,7 +221,7 @@ async function stall(page) {
 async function opensOnReport(doctor) {
   await go(doctor, '会诊申请');
   await open(doctor);
-  await inFirstScreen(doctor.getByRole('region', { name: '会诊报告' }).getByText('No surgery for now.'));
+  await inFirstScreen(doctor.getByRole('region', { name: '会诊报告' }).getByText('目前不宜手术。'));
   const printed = await doctor.evaluate(async id => (await fetch(`/api/v1/consultations/${id}/reports/1/page`)).text(), id);
   const [attendance] = printed.match(/参加会议讨论：[^<]*/);
   for (const name of ['测试乡医', '测试主任', '测试外科医师']) assert.equal(attendance.split(name).length, 2, `${name} is named once in ${attendance}`);
@@ -258,7 +258,7 @@ async function afterMeeting(doctor, reader, surgeon) {
   await button(reader, "Insert the meeting's minutes and key images").click();
   await eventually(async () => assert.equal(await field(reader, 'Impression').inputValue(), `测试外科医师: ${LATE}`));
   await editor.getByText('The minutes have changed').waitFor({ state: 'hidden' });
-  await field(reader, 'Impression').fill('No surgery for now.');
+  await field(reader, 'Impression').fill('目前不宜手术。');
   await button(reader, 'Sign and issue').click();
   await see(reader.getByRole('dialog'), LATE);
   await minute(surgeon, LATER);
