@@ -14,6 +14,7 @@ export const FOLLOW_UP_TEXT = {
   followAll: ['All doctors’ patients', '显示全院患者'],
   followReports: ['Result and earlier report', '复查结果与上次报告'],
   followResult: ['Result of the follow-up', '本次复查结果'],
+  followUnquoted: ['There is a new report. Open it for the result.', '有新的检查报告，请点开查看结果。'],
   followReadResult: ['Read the result', '查看结果'],
   followOpenThere: ['Open it on the patient’s page', '到患者页面调阅'],
   followEarlier: ['Earlier report', '上次报告'],

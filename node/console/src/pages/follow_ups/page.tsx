@@ -53,7 +53,7 @@ export function FollowUps() {
           ['patient', row => <>{formatName(row.patient_name)}<p className="muted">{plainId(row.patient)}</p><p className="muted">{row.phone}</p></>],
           ['followReports', row => (
             <div className="follow-up-reports">
-              <RowFindings findings={row.result} hasReport={row.performed?.has_report} />
+              <RowFindings findings={row.result} />
               <Examinations of={row} list={list} />
               <Progress of={row} list={list} />
             </div>

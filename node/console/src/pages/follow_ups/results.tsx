@@ -31,6 +31,7 @@ export function Examinations({ of, list }: { of: FollowUp; list: List }) {
     <>
       {isWithheld(of, list) && <span className="follow-up-line">{t('followWithheld')}</span>}
       {performed?.has_report === false && <span className="follow-up-line">{t('followUnreported')}</span>}
+      {performed?.has_report && !of.result?.quote && <strong className="follow-up-line">{t('followUnquoted')}</strong>}
       {performed && <span className="follow-up-line">{t('followPerformed', { site: nameOf(performed.site), date: performed.date })}</span>}
       <span className="follow-up-line written muted">{t('followEarlierQuote', { date: of.study_date, text })}</span>
     </>

@@ -24,7 +24,6 @@ export function useFollowUpWork(): Work {
     subject: patientOf(of),
     tags: list === 'open' && <span>{t('followDueOn', { date: of.due ?? '' })}</span>,
     findings: of.result,
-    hasReport: of.performed?.has_report,
     detail: <Examinations of={of} list={list} />,
     verb: of.performed?.has_report ? 'followReadResult' : undefined,
     open: { dialog: close => <FollowUpDialog of={of} list={list} onClose={close} /> },
