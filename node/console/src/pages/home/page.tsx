@@ -41,7 +41,7 @@ function PatientSearch({ onSearch }: { onSearch: (text: string) => void }) {
   return (
     <div className="search">
       <SearchBox label="searchPatient" onSearch={search => search && onSearch(search.text)} onType={text => (typed.current = text)} />
-      {may('break-glass') && <Button danger size="large" onClick={breakGlass}>{t('breakGlass')}</Button>}
+      {may('break-glass') && <Button size="large" onClick={breakGlass}>{t('breakGlass')}</Button>}
       {emergency && <BreakGlassDialog first={emergency} onClose={() => setEmergency(undefined)} />}
     </div>
   );
