@@ -41,6 +41,8 @@ fn image(number: u32) -> Description {
         accession,
         patient_name: "王芳".into(),
         sex: "F".into(),
+        // A study without its hospital's name is compared with a bounded number of others, more than this test has.
+        institution: "HOSPITAL-A".into(),
         ..scan(&uid(number), 1, "胸部CT平扫")
     }
 }
@@ -162,7 +164,8 @@ fn costs(patients: u32) -> Vec<(&'static str, usize)> {
         ("an order", &|| order(b, NEW)),
         ("a study", &|| a.store_quiet(image(NEW))),
         ("an ordered study", &|| {
-            b.store_quiet(Description { study: uid(NEW + 1), study_description: "头颅CT平扫".into(), ..image(NEW) })
+            let own = Description { institution: "HOSPITAL-B".into(), ..image(NEW) };
+            b.store_quiet(Description { study: uid(NEW + 1), study_description: "头颅CT平扫".into(), ..own })
         }),
         ("a crosswalk row", &|| drop(a.load_rows(&[&row(NEW)]))),
         ("an unlink", &|| drop(a.remove_rows(&[&row(NEW)]))),
