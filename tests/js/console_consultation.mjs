@@ -364,8 +364,16 @@ async function audit() {
   await see(region(doctor, '会诊过程记录'), '报告已查收');
   await see(region(doctor, '讨论'), /【关键图像.*mm$/);
   assert.equal(await region(doctor, '讨论').getByText('【关键图像').count(), 1);
+  await referralCarriesFinding(doctor);
   await outputs(doctor);
   await correction(senior, doctor);
+}
+
+async function referralCarriesFinding(doctor) {
+  await button(doctor, '发起转诊').click();
+  assert.match(await field(doctor, '病情及转诊原因').inputValue(), /危急值：.*右侧大量气胸，请立即处理。/);
+  assert(await dialog(doctor).locator('input[type=radio][value=emergency]').isChecked());
+  await closeDialog(doctor);
 }
 
 async function panelRequest() {

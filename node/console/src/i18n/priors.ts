@@ -5,7 +5,7 @@ export const PRIOR_TEXT = {
   newerStudy: ['This is not the latest study. There is a newer one: {study}', '这不是最新的检查，患者此后还做过：{study}'],
   sameDayStudy: ['This may not be the latest study. There is another of the same day: {study}', '这可能不是最新的检查，患者同一天还做过：{study}'],
   showNewerStudy: ['Show that study', '查看该检查'],
-  bookingNotPerformed: ['No images of this {item} have arrived. Any study below is another examination.', '本次{item}尚无图像和报告，下方显示的均为其他检查。'],
+  bookingNotPerformed: ['No images of this {item} have arrived. Any study below is another examination.', '本次{item}尚无图像和报告，下方如有影像或报告，均属其他检查。'],
   bookingMaybePerformed: ['No images could be matched to this {item}. Check the date and the examination below.', '尚无图像对应到本次{item}，请核对下方检查的日期和项目。'],
   bookingSeveralStudies: ['This examination arrived as {count} studies. The list below has the others.', '本次检查分为 {count} 份上传，其余请在下方“历次检查”中查看。'],
   otherStudies: ['Other studies', '患者其他检查'],

@@ -10,6 +10,7 @@ import { ActionForm, Dialog, Field, TextField } from '../../components/form';
 import { type Search, SearchBox } from '../../components/search_box';
 import { formatDate } from '../../format';
 import { useText } from '../../i18n';
+import { useFindingName } from '../consultation/critical';
 import { AgreementField } from '../consultation/request';
 import { PatientLabel } from '../patients/person';
 import { ReferralQuestions, saveForReferral, splitReplies } from '../screening/booking';
@@ -47,11 +48,15 @@ export function Refer({ subject, initial }: Partial<Props>) {
 
 export function ReferFromCase({ of }: { of: Case }) {
   const { t } = useText();
+  const findingName = useFindingName();
   if (!of.outgoing || of.studies[0]?.withdrawn) return null;
   const report = of.reports.find(it => it.signer && !it.superseded && !it.withdrawn);
   const date = formatDate(of.studies[0]!.study_date);
-  const reason = report ? [`${t('examinedOn', { date })} ${of.studies[0]!.holder_name}`, report.text.impression, report.text.advice].filter(Boolean).join('\n') : '';
-  return <Refer subject={{ consultation: of.summary.id }} initial={{ to: report?.signer?.site, reason, studies: of.studies.map(it => it.study_uid) }} />;
+  const critical = of.critical.map(finding => t('rowCritical', { names: t('reportCriticalLine', { name: findingName(finding), text: finding.text }) }));
+  const lines = [...critical, report?.text.impression, report?.text.advice].filter(Boolean);
+  const reason = lines.length ? [`${t('examinedOn', { date })} ${of.studies[0]!.holder_name}`, ...lines].join('\n') : '';
+  const urgency = critical.length ? 'emergency' : 'routine';
+  return <Refer subject={{ consultation: of.summary.id }} initial={{ to: report?.signer?.site, reason, urgency, studies: of.studies.map(it => it.study_uid) }} />;
 }
 
 function Letter({ subject, initial }: Props) {
@@ -75,7 +80,7 @@ function Letter({ subject, initial }: Props) {
 
   const defaults = ({ hospitals, studies }: Schema['ReferralForm']): Values => ({
     kind: 'treatment',
-    urgency: 'routine',
+    urgency: initial?.urgency ?? 'routine',
     reason: initial?.reason,
     to: hospitals.find(id => id === initial?.to || hospitals.length === 1),
     studies: studies.map(it => it.study_uid).filter(uid => initial?.studies?.includes(uid)),
