@@ -79,7 +79,7 @@ pub fn referral_gist(site: &Site, caller: &Caller, referral: &Referral) -> Resul
 }
 
 /// What a follow-up's row says of its two studies. It blocks, and the list has audited the row.
-pub fn follow_up_gists(site: &Site, caller: &Caller, listed: &Listed) -> Result<FollowUpGists> {
+pub fn follow_up_gists(site: &Site, caller: &Caller, listed: &Listed) -> Result<FollowUpGists<RowGist>> {
     let cases = &site.exchange.consultations.cases;
     site.exchange.follow_ups.gists(listed, |study| cases.study_gist(caller, study, &*site.feeds.follow_up.images))
 }

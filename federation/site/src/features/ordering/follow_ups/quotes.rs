@@ -4,26 +4,24 @@
 use super::{FollowUps, Listed};
 use crate::Result;
 use crate::catalogue;
-use crate::features::consultation::gists::RowGist;
 
 /// `None` where nothing may be quoted.
-#[derive(Default)]
-pub struct FollowUpGists {
+pub struct FollowUpGists<Gist> {
     /// Of the study whose report has the advice.
-    pub earlier: Option<RowGist>,
+    pub earlier: Option<Gist>,
     /// Of the examination that was performed.
-    pub result: Option<RowGist>,
+    pub result: Option<Gist>,
 }
 
 impl FollowUps {
     /// `gist_of` words one of the site's studies for the caller. It blocks.
-    pub(crate) fn gists(
+    pub(crate) fn gists<Gist>(
         &self,
         listed: &Listed,
-        gist_of: impl Fn(&str) -> Result<Option<RowGist>>,
-    ) -> Result<FollowUpGists> {
+        gist_of: impl Fn(&str) -> Result<Option<Gist>>,
+    ) -> Result<FollowUpGists<Gist>> {
         if listed.is_sensitive || self.accounts.is_restricted() {
-            return Ok(FollowUpGists::default());
+            return Ok(FollowUpGists { earlier: None, result: None });
         }
         // A report that is out of reach must not take the list with it. Opening it shows the cause.
         let readable = |uid: &str| gist_of(uid).ok().flatten();
