@@ -360,7 +360,7 @@ async function audit() {
   await inFirstScreen(row(doctor, '新报告').getByText(IMPRESSION), row(doctor, '新报告').getByText(/^危急值：/));
   await screenshot(doctor, shots, 'requests-new');
   await openCase(doctor, '新报告');
-  await inFirstScreen(...[IMPRESSION, ADVICE].map(text => region(doctor, '会诊报告').getByText(text).filter({ visible: true })));
+  await inFirstScreen(...[IMPRESSION, ADVICE].map(text => region(doctor, '会诊报告').getByText(text).filter({ visible: true })), button(doctor, '发起转诊'));
   await see(region(doctor, '会诊过程记录'), '报告已查收');
   await see(region(doctor, '讨论'), /【关键图像.*mm$/);
   assert.equal(await region(doctor, '讨论').getByText('【关键图像').count(), 1);

@@ -1,5 +1,5 @@
 // Whose case it is, its state and its steps. The patient's name stays on the screen when the page scrolls.
-import { useState } from 'react';
+import { type ReactNode, useState } from 'react';
 import type { Case } from '../../api/consultation';
 import { formatDate } from '../../format';
 import { useText } from '../../i18n';
@@ -20,7 +20,8 @@ function watchName(name: HTMLElement, onChange: (isOutOfSight: boolean) => void)
   return () => window.removeEventListener('scroll', look);
 }
 
-export function Heading({ of }: { of: Case }) {
+/** `offers` lead out of the case, as a referral does. */
+export function Heading({ of, offers }: { of: Case; offers?: ReactNode }) {
   const { t, term } = useText();
   const { summary } = of;
   const [isOutOfSight, setOutOfSight] = useState(false);
@@ -33,7 +34,7 @@ export function Heading({ of }: { of: Case }) {
       <div className="row"><h2 ref={nameRef}>{patientOf(summary)}</h2><UrgencyTag of={summary} /><StateTags of={{ ...summary, alerts }} /></div>
       <p className="muted">{[...patient, ...request].filter(Boolean).join(' · ')}</p>
       <div className="row"><Deadlines of={summary} /></div>
-      <Steps of={of} />
+      <Steps of={of} offers={offers} />
       <PinnedEvidence of={of} />
       {isOutOfSight && (
         <div className="case-name" aria-hidden>

@@ -119,6 +119,7 @@ function CaseView({ of }: { of: Case }) {
   // Whoever has nothing to write has come for the signed report.
   const isAnswered = !isAssigned && of.reports.some(report => report.signer);
   const experts = !!of.assignments.length && <Card size="small" title={t('assignedExperts')}><Assignments of={of} /></Card>;
+  const offers = <><ReferFromCase of={of} /><TeachFromCase of={of} /></>;
   const brief = (
     <div className="case-brief stack tight">
       <Question of={of} />
@@ -127,7 +128,7 @@ function CaseView({ of }: { of: Case }) {
   );
   return (
     <div className={hasImages ? `case reading ${hasSecondScreen ? 'apart' : ''}` : 'case'}>
-      <Heading of={of} />
+      <Heading of={of} offers={!isAssigned && offers} />
       <div className="case-notices stack tight" role="group" aria-label={t('caseNotices')} tabIndex={0}>
         <Interruption />
         {of.summary.alerts.includes('critical-undelivered') && <Notice type="error" title={withContacts(t('criticalUndelivered'), [of.summary.requester.site])} />}
@@ -152,8 +153,7 @@ function CaseView({ of }: { of: Case }) {
           )}
           <MeetingCard {...{ of, meeting, show }} />
           <Writing of={of} onSigned={next?.open} />
-          {!isAssigned && <Reports of={of} />}
-          <div className="row case-offers"><ReferFromCase of={of} /><TeachFromCase of={of} /></div>
+          {isAssigned ? <div className="row case-offers">{offers}</div> : <Reports of={of} />}
         </div>
         <div className="case-more stack">
           {isAssigned ? <Reports of={of} /> : <Revisions of={of} isOpen />}

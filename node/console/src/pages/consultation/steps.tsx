@@ -1,7 +1,7 @@
 // The steps that change a case's course: accepting, declining, material, cancelling and reopening.
 import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query';
 import { Alert, Button } from 'antd';
-import { useState } from 'react';
+import { type ReactNode, useState } from 'react';
 import { api, call } from '../../api/client';
 import { type Case, caseKey, useStep } from '../../api/consultation';
 import { Failure } from '../../components/feedback';
@@ -27,7 +27,7 @@ export function MaterialWanted({ of }: { of: Case }) {
   return <Alert type="info" showIcon title={term('caseAlert', 'material')} description={<p className="written">{request.text}</p>} />;
 }
 
-export function Steps({ of }: { of: Case }) {
+export function Steps({ of, offers }: { of: Case; offers?: ReactNode }) {
   const { t, term } = useText();
   const take = useStep(of.summary.id);
   const accept = useMutation({ mutationFn: () => take({ action: 'accept' }) });
@@ -43,6 +43,7 @@ export function Steps({ of }: { of: Case }) {
           </Button>
         )}
         <ConfirmPatient of={of} />
+        {offers}
         {STEPS.filter(it => of.actions.includes(it)).map(it => (
           <Button key={it} type={it === 'supplement' && isAskedForMaterial(of) ? 'primary' : 'default'} onClick={() => setStep(it)}>{term('caseStep', it)}</Button>
         ))}
