@@ -364,6 +364,7 @@ async function audit() {
   await see(region(doctor, '会诊过程记录'), '报告已查收');
   await see(region(doctor, '讨论'), /【关键图像.*mm$/);
   assert.equal(await region(doctor, '讨论').getByText('【关键图像').count(), 1);
+  await inFirstScreen(doctor.locator('.ant-alert-warning').getByText(/^危急值：/));
   await referralCarriesFinding(doctor);
   await outputs(doctor);
   await correction(senior, doctor);

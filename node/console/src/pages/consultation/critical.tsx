@@ -78,9 +78,6 @@ export function CriticalFindings({ of }: { of: Case }) {
   const [openedAt] = useState(Date.now);
   const { clockOffsetMs } = useChanges();
   useOpening(doctor, of.critical.filter(finding => Date.parse(finding.raised) <= openedAt + clockOffsetMs).length);
-  // A later report marks the finding itself.
-  const isInReport = (finding: Finding) => of.reports.some(report => !report.superseded && Date.parse(report.time) >= Date.parse(finding.raised));
-  const toneOf = (finding: Finding) => (!finding.told ? 'error' : isInReport(finding) ? 'info' : 'warning');
   const description = (it: Finding) => (
     <div className="stack tight">
       <p className="written">{it.text}</p>
@@ -101,7 +98,7 @@ export function CriticalFindings({ of }: { of: Case }) {
   return (
     <>
       {of.critical.map(it => (
-        <Alert key={it.id} className={it.told ? 'told' : undefined} type={toneOf(it)} showIcon title={t('criticalNamed', { name: nameOf(it) })} description={description(it)} />
+        <Alert key={it.id} className={it.told ? 'told' : undefined} type={it.told ? 'warning' : 'error'} showIcon title={t('criticalNamed', { name: nameOf(it) })} description={description(it)} />
       ))}
       {open && <open.Step of={of} finding={open.finding} onClose={() => setOpen(undefined)} />}
     </>
