@@ -9,7 +9,7 @@ import { join } from 'node:path';
 const source = readFileSync(new URL('../../node/console/portal/sections.ts', import.meta.url), 'utf8');
 const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
 const { code } = createRequire(join(cache, 'console/'))('esbuild').transformSync(source, { loader: 'ts' });
-const { sectionsOf, withFiles } = await import(`data:text/javascript,${encodeURIComponent(code)}`);
+const { followsFindings, isSignedBy, sectionsOf, withFiles } = await import(`data:text/javascript,${encodeURIComponent(code)}`);
 
 const DIVIDED = [
   ['影像所见：结节影。\r\n诊断意见：结节。\r\n建议：随访。', { impression: '结节。', advice: '随访。', findings: '结节影。' }],
@@ -25,6 +25,7 @@ const DIVIDED = [
     '更正说明\n  诊断意见：左改右\n\n危急值记录\n  气胸\n\n病史\n  外院CT。诊断意见：正常\n\n影像所见\n  气体。\n    压缩。\n\n诊断意见\n  右侧气胸。\n\n建议\n  引流。\n备注: 王',
     { critical: '气胸', correction: '诊断意见：左改右', impression: '右侧气胸。', advice: '引流。', findings: '气体。\n  压缩。', other: '病史\n  外院CT。诊断意见：正常\n备注: 王' },
   ],
+  ['影像所见\n  结节影。\n\n诊断意见\n  结节。\n备注:\n报告医师：王 县医院', { impression: '结节。', findings: '结节影。', other: '报告医师：王 县医院' }],
   ['Findings\n  Finding: Mass.\n  Finding: Cyst.\n\nImpressions\n  Tumour.', { impression: 'Tumour.', findings: 'Mass.\n  Finding: Cyst.' }],
   ['Clinical impression: flu\nFINDINGS: Clear.\nIMPRESSION: Normal.', { impression: 'Normal.', findings: 'Clear.', other: 'Clinical impression: flu' }],
   ['诊断意见：未见骨折。\n补充报告：\n诊断意见：肋骨骨折。', { addendum: '诊断意见：肋骨骨折。', impression: '未见骨折。' }],
@@ -45,6 +46,21 @@ const shown = text => sectionsOf(text).map(section => [section.kind, section.tex
 for (const [text, expected] of DIVIDED) assert.deepEqual(shown(text), Object.entries(expected), text);
 for (const text of WHOLE) assert.deepEqual(shown(text), [['other', text]]);
 assert.deepEqual(shown(' \n'), []);
+
+// What is no finding has a heading of its own after the findings, and only there.
+for (const [text, expected] of [['病史：咳嗽。\n所见：结节影。\n结论：结节。', ['other']], ['双肺纹理清晰。\n结论：未见异常。', []], ['双肺未见异常。', []]]) {
+  const sections = sectionsOf(text);
+  assert.deepEqual(sections.filter(section => followsFindings(section, sections)).map(section => section.kind), expected, text);
+}
+
+for (const [text, author, expected] of [
+  ['备注:\n报告医师：王明 县医院\n审核医师：李华 县医院', '王明', true],
+  ['报告医师：王明华', '王明', false],
+  ['审核医师：王明', '王明', false],
+  ['报告医师：', '', false],
+]) {
+  assert.equal(isSignedBy(text, author), expected, text);
+}
 
 // Whatever the arrangement, only headings go missing.
 const PIECES = ['影像所见：', '诊断意见', '【建议】', '危急值:', '病史：', '补充报告：', '诊断：', '\n', '\n  ', '。', '\t', ' '];

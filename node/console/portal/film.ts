@@ -3,7 +3,7 @@ import { call, type Report, type Session, type Study } from './api';
 import { actionButton, button, card, type Child, el, IS_WECHAT, loaded, muted, show, warning } from './dom';
 import { formatAge, formatBytes, formatDate, formatExamination, formatName, formatTime, joined } from './format';
 import { imageCount, imagesOf } from './images';
-import { isAnswer, isHeaded, type Section, sectionsOf, withFiles } from './sections';
+import { followsFindings, isAnswer, isHeaded, isSignedBy, type Section, sectionsOf, withFiles } from './sections';
 import { accessLog, ExpertLinks } from './sharing';
 import { partsOf } from './tables';
 import { t, term, type TextKey } from './text';
@@ -118,21 +118,24 @@ function written(text: string): HTMLElement {
   ]));
 }
 
-function part({ kind, text }: Section): HTMLElement {
-  return el('div', { 'data-section': kind }, isHeaded(kind) && el('h3', '', term('section', kind)), written(text));
+function part(section: Section, all: Section[]): HTMLElement {
+  const { kind, text } = section;
+  const hasHeading = isHeaded(kind) || followsFindings(section, all);
+  return el('div', { 'data-section': kind }, hasHeading && el('h3', '', term('section', kind)), written(text));
 }
 
 /** The node sets a report without a file of its own as a PDF. */
 function reportCard(report: Report, files: Report[], path: string, isExpert: boolean): HTMLElement {
   const { title, author, time, text } = report;
   const sections = sectionsOf(text ?? '');
+  const name = formatName(author);
   const answer = sections.filter(isAnswer);
   const printable = files.length || !text ? files : [report];
   return card(
     muted(joined([title || t('report'), time && t('reportedAt', { time })])),
-    !!answer.length && el('div', 'answer stack', ...answer.map(part)),
-    ...sections.filter(section => !isAnswer(section)).map(part),
-    muted(formatName(author) ? t('writtenBy', { name: formatName(author) }) : t('reportWithoutAuthor')),
+    !!answer.length && el('div', 'answer stack', ...answer.map(section => part(section, sections))),
+    ...sections.filter(section => !isAnswer(section)).map(section => part(section, sections)),
+    !isSignedBy(text ?? '', name) && muted(name ? t('writtenBy', { name }) : t('reportWithoutAuthor')),
     ...printable.map(file => download(t('savePdf'), `${path}/reports/${file.uid}`, isExpert, 'link')),
     !printable.length && muted(t('unreadableReport')),
   );

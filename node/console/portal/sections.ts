@@ -55,6 +55,10 @@ const BANNER = /^\s*【[^】]*】\s*$/;
 /** Forms have the field also when there is no critical finding. */
 const NONE = /^(无|否|没有|未见|未发现|阴性|非|不是|none|no|negative|n\/a)?(危急值)?[\s。.\-—/]*$/i;
 
+/** A structured report of ours files its signatures as a note, which leaves this heading with nothing of its own. */
+const EMPTY_NOTE = /^\s*备注\s*[:：]?\s*$/;
+const AUTHOR = /报告医[师生]\s*[:：]\s*(\S+)/g;
+
 const indentOf = (line: string): number => line.search(/[^ ]|$/);
 
 function headingsIn(line: string): Heading[] {
@@ -122,7 +126,7 @@ export function sectionsOf(text: string): Section[] {
   const lines = text.split(/\r\n|[\n\r\v\f\x85\u2028\u2029]/);
   const hasBanner = BANNER.test(lines[0]!) && !headingsIn(lines[0]!).length;
   const banner: Section = { kind: 'banner', text: hasBanner ? lines.shift()! : '' };
-  const passages = passagesOf(lines).filter(passage => passage.text.trim());
+  const passages = passagesOf(lines).filter(passage => passage.text.trim() && !(passage.kind === 'other' && EMPTY_NOTE.test(passage.text)));
   const sections = passages.map(({ kind, text: written }): Section => {
     const isDenied = kind === 'critical' && NONE.test(written.trim());
     return isDenied ? { kind: 'other', text: `危急值：${written.trim()}` } : { kind, text: written };
@@ -136,6 +140,12 @@ export function sectionsOf(text: string): Section[] {
 export const isHeaded = (kind: Kind): kind is Headed => kind !== 'banner' && kind !== 'other';
 /** Whether it belongs to what a reader needs first. */
 export const isAnswer = ({ kind }: Section): boolean => kind !== 'findings' && kind !== 'other';
+
+/** Whether it needs a heading of its own, lest the history and the signatures read as findings. */
+export const followsFindings = ({ kind }: Section, all: Section[]): boolean => kind === 'other' && all.some(section => section.kind === 'findings');
+
+/** Whether the text has this author's signature, so that a page need not repeat it. */
+export const isSignedBy = (text: string, author: string): boolean => (text.match(AUTHOR) ?? []).some(signature => signature.replace(AUTHOR, '$1') === author);
 
 interface Issued {
   title: string;

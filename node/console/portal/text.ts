@@ -199,6 +199,7 @@ const TERMS = {
   section: {
     critical: ['危急值', 'Critical finding'],
     correction: ['更正原因', 'Reason for the correction'],
+    other: ['其他信息', 'Other information'],
     addendum: ['补充报告', 'Addendum'],
     impression: ['诊断意见', 'Impression'],
     advice: ['建议', 'Advice'],

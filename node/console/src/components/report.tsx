@@ -1,6 +1,6 @@
 // A report as every page shows it: the examination, then the critical finding, the impression and the advice, then the findings.
 import type { ReactNode } from 'react';
-import { type Headed, isAnswer, isHeaded, ordered, type Section } from '../../portal/sections';
+import { followsFindings, type Headed, isAnswer, isHeaded, ordered, type Section } from '../../portal/sections';
 import { formatDate } from '../format';
 import { type TextKey, useText } from '../i18n';
 import './report.css';
@@ -33,11 +33,11 @@ export function ExaminationLine({ of: { date, hospital }, children }: { of: Exam
   );
 }
 
-function Part({ of: { kind, text }, headings }: { of: Section; headings?: Partial<typeof HEADINGS> }) {
+function Part({ of: { kind, text }, heading }: { of: Section; heading?: TextKey }) {
   const { t } = useText();
   return (
     <div data-section={kind}>
-      {isHeaded(kind) && <h3>{t(headings?.[kind] ?? HEADINGS[kind])}</h3>}
+      {heading && <h3>{t(heading)}</h3>}
       <ReportText text={text} />
     </div>
   );
@@ -60,7 +60,11 @@ interface Props {
 export function ReportView({ examination, time, tags, sections, headings, children }: Props) {
   const { t } = useText();
   const answer = sections.filter(isAnswer);
-  const part = (section: Section) => <Part key={section.kind} of={section} headings={headings} />;
+  function headingOf(section: Section): TextKey | undefined {
+    if (isHeaded(section.kind)) return headings?.[section.kind] ?? HEADINGS[section.kind];
+    return followsFindings(section, sections) ? 'reportOther' : undefined;
+  }
+  const part = (section: Section) => <Part key={section.kind} of={section} heading={headingOf(section)} />;
   const facts = <>{time && <span className="muted">{t('reportedAt', { time })}</span>}{tags}</>;
   return (
     <article className="report stack tight">

@@ -15,6 +15,7 @@ export const QUALITY_TEXT = {
   reportedAt: ['Reported {time}', '报告时间 {time}'],
   reportCritical: ['Critical finding', '危急值'],
   reportCriticalLine: ['{name}: {text}', '{name}：{text}'],
+  reportOther: ['Other information', '其他信息'],
   reportAddendum: ['Addendum', '补充报告'],
   reportWithoutAuthor: ['Author not recorded: see the signature', '报告医师以文中签名为准'],
   severalReports: ['This study has several reports. A later one may correct an earlier one, so read them all.', '该检查有多份报告，较晚的报告可能更正了较早的报告，请全部查看。'],

@@ -1,7 +1,7 @@
 // A study's stored reports, each once, with its PDF as a link.
 import { Button } from 'antd';
 import { useEffect, useMemo, useState } from 'react';
-import { sectionsOf, withFiles } from '../../../portal/sections';
+import { isSignedBy, sectionsOf, withFiles } from '../../../portal/sections';
 import type { Schema } from '../../api/client';
 import { Notice } from '../../components/feedback';
 import { ActionForm, TextField } from '../../components/form';
@@ -51,7 +51,7 @@ function StoredReport({ report, files, examination, withdraw }: Omit<Props, 'rep
   return (
     <ReportView examination={examination} time={report.time} tags={tags} sections={sections}>
       {report.format === 'unreadable' && <Notice type="warning" title={t('reportUnreadable')} lines={[report.text ?? '']} />}
-      {author && <p className="muted">{author}</p>}
+      {author && !isSignedBy(text, report.author) && <p className="muted">{author}</p>}
       {files.map(file => <Pdf key={file.sop_instance_uid} of={file} isEmbedded={!sections.length} />)}
       {withdraw && <Withdrawal report={report} withdraw={withdraw} />}
     </ReportView>
