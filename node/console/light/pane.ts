@@ -93,7 +93,8 @@ export class Pane {
   describe(other?: Source): void {
     const { patient, date, hospital, series } = this.source;
     const age = !!date && !!other?.date && date !== other.date && (date < other.date ? 'prior' : 'newer');
-    fill(this.caption, age && el('b', `age-${age}`, t(age)), el('b', 'written', patient), ' ', el('span', 'written', joined([date || t('undated'), hospital])));
+    const examined = date ? t('examinedOn', { date }) : t('undated');
+    fill(this.caption, age && el('b', `age-${age}`, t(age)), el('b', 'written', patient), ' ', el('span', 'written', joined([examined, hospital])));
     fill(this.choice, ...series.map((it, at) => el('option', '', `${series.length > 1 ? `[${at + 1}/${series.length}] ` : ''}${seriesName(this.source, it)}`)));
     this.choice.selectedIndex = series.findIndex(it => it.uid === this.stack.series.uid);
   }

@@ -11,7 +11,8 @@ const TEXT = {
   next: ['下一幅', 'Next image'],
   prior: ['既往', 'Prior'],
   newer: ['较新', 'Newer'],
-  undated: ['日期不详', 'No date'],
+  examinedOn: ['检查日期 {date}', 'Examined on {date}'],
+  undated: ['检查日期不详', 'Examination date unknown'],
 
   scroll: ['翻页', 'Scroll'],
   windowing: ['调窗', 'W/L'],

@@ -41,6 +41,7 @@ import { MaterialWanted } from './steps';
 import { patientOf } from './summary';
 import { CaseTimeline } from './timeline';
 import { hasViewed } from './viewed';
+import { useViewerChoice } from './viewer_choice';
 
 /** As in page.css. */
 const SIDE_BY_SIDE = '(min-width: 1000px)';
@@ -91,9 +92,10 @@ function CaseView({ of }: { of: Case }) {
   const isWriter = isOpenAssignment(of.summary.own) || of.actions.includes('correct');
   const [isWide] = useState(matchMedia(SIDE_BY_SIDE).matches);
   const isRadiologist = useSession().session.user.roles.includes('radiologist');
-  const [prefersLight, setPrefersLight] = useState<boolean>();
+  const { choice, choose } = useViewerChoice(isWide);
+  const usual = isWide && (isRadiologist || !!of.summary.own || of.has_meeting) ? 'full' : 'light';
   const needsOhif = hasSecondScreen || !!meeting.mode;
-  const isLight = !needsOhif && (prefersLight ?? !(isWide && (isRadiologist || !!of.summary.own || of.has_meeting)));
+  const isLight = !needsOhif && (choice ?? usual) === 'light';
   const [chosen, setView] = useState<View | 'hidden'>();
   const history = useCaseHistory(of);
   const first = useFirstView(of, history, isWide || hasSecondScreen);
@@ -109,7 +111,7 @@ function CaseView({ of }: { of: Case }) {
   function switchViewer() {
     const at = placeRef.current?.();
     if (view && at) show(view.uids, { study_uid: at.study, series_uid: at.series, sop_instance_uid: at.slice.uid }, at.slice.frame);
-    setPrefersLight(!isLight);
+    choose(isLight ? 'full' : 'light');
   }
   useShortcutsIn(document);
   useShortcut('F2', switchFocus);

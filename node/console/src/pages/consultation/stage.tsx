@@ -70,8 +70,9 @@ export function useStage({ id, title, marks }: NonNullable<State['open']>, addre
     return () => update({ open: undefined });
   }, [address, title, marks]);
   useEffect(() => {
-    if (!address || !(next || state.addresses[1 - state.front])) return;
-    const timer = setTimeout(() => update({ addresses: withAddress(1 - state.front, next ?? '') }), AHEAD_DELAY_MS);
+    const ahead = (address && next) || '';
+    if (!ahead && !state.addresses[1 - state.front]) return;
+    const timer = setTimeout(() => update({ addresses: withAddress(1 - state.front, ahead) }), AHEAD_DELAY_MS);
     return () => clearTimeout(timer);
   }, [address, next]);
 }
