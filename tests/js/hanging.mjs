@@ -10,7 +10,7 @@ const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
 const modules = ['light/description', 'light/hanging', 'light/order', 'light/windows', 'src/pages/consultation/comparison'];
 const stdin = { contents: modules.map(name => `export * from './${name}';`).join(''), resolveDir: fileURLToPath(new URL('../../node/console', import.meta.url)) };
 const { outputFiles } = createRequire(join(cache, 'console/'))('esbuild').buildSync({ stdin, bundle: true, format: 'esm', write: false });
-const { bestPair, commonWindow, counterparts, describe, inOrder, layout, priorToCompare, sideConflict, Windows } =
+const { bestPair, commonWindow, counterparts, describe, inOrder, layout, nextComparison, priorToCompare, sideConflict, Windows } =
   await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
 
 const AXIAL = '1\\0\\0\\0\\1\\0';
@@ -169,4 +169,27 @@ for (const [assessments, second, expected] of [
 ]) {
   const studies = [['main'], ['0'], ['1', second]].map(([uid, own]) => ({ study_uid: uid, here: true, objects: 9, modality: 'CT+SR', ...own }));
   assert.equal(priorToCompare({ studies, priors: { comparison: '0', relevant: ['0', '1'], differing: [] } }, uid => assessments[uid]), expected);
+}
+
+// The prior as the lookup goes on. Each step is the lookup's state or its assessments, and a withheld prior is in brackets.
+for (const [name, lookups, hasBegun, expected] of [
+  ['it passed', ['pending', [PASSED]], true, '(0) 0'],
+  ['it failed', ['pending', [FAILED, PASSED]], true, '(0) 1'],
+  ['both failed', ['pending', [FAILED, FAILED]], true, '(0) -'],
+  ['unchecked, before the reader begins', ['pending', [undefined, PASSED]], false, '(0) 1'],
+  ['unchecked, after the reader has begun', ['pending', [undefined, PASSED]], true, '(0) 0'],
+  ['no answer', ['pending', 'unavailable', [FAILED, PASSED]], false, '(0) - 1'],
+  ['a second lookup', ['pending', [FAILED, PASSED], 'pending', 'unavailable'], false, '(0) 1 1 1'],
+  ['a second lookup after both failed', ['pending', [FAILED, FAILED], 'pending'], false, '(0) - (0)'],
+]) {
+  const studies = ['main', '0', '1'].map(uid => ({ study_uid: uid, here: true, objects: 9, modality: 'CT' }));
+  const of = { studies, priors: { comparison: '0', relevant: ['0', '1'], differing: [] } };
+  let comparison = { isWithheld: false };
+  const shown = lookups.map((lookup, step) => {
+    const isAnswered = Array.isArray(lookup);
+    const history = { state: isAnswered ? 'answered' : lookup, assessmentOf: uid => (isAnswered ? lookup[uid] : undefined) };
+    comparison = nextComparison(of, history, comparison, hasBegun && step > 0);
+    return comparison.isWithheld ? `(${comparison.prior})` : comparison.prior ?? '-';
+  });
+  assert.equal(shown.join(' '), expected, name);
 }

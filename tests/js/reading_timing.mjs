@@ -25,9 +25,10 @@ function slowestRequest() {
   return Math.round(Math.max(0, ...requests.map(it => it.duration)));
 }
 
-/** Runs in the page. Another study than `previous`, once the viewer has an image of it and of its prior. */
+/** Runs in the page. Another study than `previous`, once the viewer shows an image of it and of its prior. */
 function comparedStudy(previous) {
   const frame = document.querySelector('iframe[data-reading=shown]');
+  if (frame?.hasAttribute('data-withholding')) return false;
   const studies = new URLSearchParams(frame?.dataset.address.split('?')[1]).get('StudyInstanceUIDs')?.split(',') ?? [];
   const images = frame?.contentWindow.cornerstone?.getEnabledElements().map(it => it.viewport.getCornerstoneImage?.()?.imageId).join() ?? '';
   return studies.length === 2 && studies[0] !== previous && studies.every(it => images.includes(`/studies/${it}/`)) && studies[0];
@@ -68,6 +69,7 @@ try {
   await senior.evaluate(() => window.addEventListener('click', event => (window.began = event.timeStamp), true));
   let study = await startReading(senior);
   await measure(senior, '"sign and next" to the next study and its prior, after 10 s (target 500 ms)', async () => {
+    // Inserting the template counts as writing, so the report needs no tick.
     const sign = await writeNormal(senior, study);
     await senior.waitForTimeout(READING_MS);
     await sign.click();

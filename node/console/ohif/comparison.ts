@@ -1,9 +1,9 @@
-// Names the study on each pane of a comparison, and warns if they show different sides.
+// Names the study on each pane of a comparison, warns if they show different sides, and withholds an unchecked prior.
 import { sideWarning } from '../light/labels';
 import { config } from './config';
 import { placeIn } from './order';
-import { addStyle, create, isChinese, isReading, onTurn } from './page';
-import { allPanes, drawnImageId, onDrawn } from './panes';
+import { addStyle, create, frame, isChinese, isReading, onTurn } from './page';
+import { allPanes, drawnImageId, onDrawn, PANE } from './panes';
 import { relyOn } from './patch';
 import { type DisplaySet, type Instance, ohif } from './services';
 
@@ -46,6 +46,20 @@ export function warnOfSides() {
     if (!banner.isConnected) document.documentElement.append(banner);
   });
   onTurn('leave', () => banner.remove());
+}
+
+/** While the console's frame says so, only the panes of the address's first study can be seen. */
+export function withholdPrior() {
+  if (!frame || !isReading) return;
+  addStyle(`.withholding :is(${PANE}:not([data-current]), #tessera-sides) { opacity: 0; pointer-events: none }`);
+  const follow = () => document.documentElement.classList.toggle('withholding', !!frame?.hasAttribute('data-withholding'));
+  follow();
+  new MutationObserver(follow).observe(frame, { attributeFilter: ['data-withholding'] });
+  onDrawn(viewport => {
+    const current = new URLSearchParams(window.location.search).get('StudyInstanceUIDs')?.split(',')[0];
+    const series = allPanes().find(pane => pane.id === viewport.id)?.series;
+    viewport.element.closest(PANE)?.toggleAttribute('data-current', series?.StudyInstanceUID === current);
+  });
 }
 
 export function captionStudies() {

@@ -28,3 +28,27 @@ export function priorToCompare({ studies, priors }: Case, assessmentOf: (study: 
   const first = (quality: string) => [proposed.study_uid, ...comparable].find(uid => qualityOf(assessmentOf(uid)) === quality);
   return first('passed') ?? first('unknown');
 }
+
+/** The prior beside the study. Until the history has been asked about it, it is loaded but kept out of sight. */
+export interface Comparison {
+  prior?: string;
+  isWithheld: boolean;
+}
+
+export interface Lookup {
+  state: 'pending' | 'answered' | 'unavailable';
+  assessmentOf: (study: string) => Assessment;
+}
+
+/** What follows `current`. Once the reader has begun, only a prior that is unfit or cannot be checked makes way. */
+export function nextComparison(of: Case, { state, assessmentOf }: Lookup, current: Comparison, hasBegun: boolean): Comparison {
+  const { prior } = current;
+  const isUnfit = !!prior && (!of.studies.some(study => study.study_uid === prior && study.here) || qualityOf(assessmentOf(prior)) === 'failed');
+  const stays = hasBegun && !isUnfit;
+  if (state === 'answered') return { prior: stays ? prior : priorToCompare(of, assessmentOf), isWithheld: false };
+  // The lookup is repeated when the case changes, and its earlier answer holds meanwhile.
+  if (prior && !current.isWithheld && !isUnfit) return current;
+  if (state === 'unavailable') return { isWithheld: false };
+  const proposed = stays ? prior : priorToCompare(of, assessmentOf);
+  return { prior: proposed, isWithheld: !!proposed };
+}

@@ -4,6 +4,7 @@ import { useAbilities } from '../../abilities';
 import { api, BACKGROUND, call } from '../../api/client';
 import { type Case, caseKey, isOpenAssignment } from '../../api/consultation';
 import { useSession } from '../../session/state';
+import type { Lookup } from './comparison';
 
 /** As on the patient's page. */
 const OUTDATED_MS = 15_000;
@@ -36,7 +37,9 @@ export function useCaseHistory(of: Case) {
   const data = isListed ? query.data : undefined;
   const studies = data?.studies ?? [];
   const isStale = !!data && (data.freshness_ms ?? Infinity) > OUTDATED_MS;
+  const state: Lookup['state'] = data ? 'answered' : isListed && !query.isError ? 'pending' : 'unavailable';
   return {
+    state,
     isReader,
     relevant,
     studies,

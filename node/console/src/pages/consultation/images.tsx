@@ -31,6 +31,8 @@ export interface View {
   frame?: number;
   /** When the user asked for it. Asking again opens the studies again, and scrolls to it. */
   asked?: number;
+  /** The second study's panes are loaded, but stay blank. */
+  isPriorWithheld?: boolean;
 }
 
 export type Show = (uids: string[], image?: Schema['KeyImage'], frame?: number) => void;
@@ -81,11 +83,13 @@ export function Images({ of, view, marks, isLight, next, placeRef }: Props & { n
   const missing = of.studies.find(it => view.uids.includes(it.study_uid) && !it.here && !arriving.includes(it.study_uid));
   const title = [patientOf(summary), summary.patient_id, studyOf(summary)].join(' · ');
   const address = useAddress(of, view, !!missing);
-  useStage({ id: summary.id, title, marks }, isLight ? undefined : address, next?.length ? viewerAddress(next) : undefined);
+  useStage({ id: summary.id, title, marks, isPriorWithheld: view.isPriorWithheld }, isLight ? undefined : address, next?.length ? viewerAddress(next) : undefined);
   return (
     <>
       {isLight && address && (
-        <div className="case-light"><LightViewer key={address} studies={view.uids} start={view.image && { ...view.image, frame: view.frame }} placeRef={placeRef} /></div>
+        <div className={view.isPriorWithheld ? 'case-light withholding' : 'case-light'}>
+          <LightViewer key={address} studies={view.uids} start={view.image && { ...view.image, frame: view.frame }} placeRef={placeRef} />
+        </div>
       )}
       {missing && (
         <div className="case-fetch stack tight">

@@ -16,7 +16,7 @@ import { AlgorithmCard } from '../algorithms/results';
 import { TeachFromCase } from '../teaching/adding';
 import { Interruption } from './banner';
 import { useIsVisible } from './changes';
-import { priorToCompare, qualityOf } from './comparison';
+import { type Comparison, nextComparison } from './comparison';
 import { CriticalFindings } from './critical';
 import { Discussion } from './discussion';
 import { Writing } from './editor';
@@ -74,13 +74,13 @@ function Outline({ of }: { of: Case }) {
 }
 
 /** The study beside its best prior, if there is room. One that arrives after the reader has begun does not change the screen. */
-function useFirstView(of: Case, { assessmentOf }: CaseHistory, hasRoom: boolean): View {
+function useFirstView(of: Case, history: CaseHistory, hasRoom: boolean): View {
   const main = of.studies[0]!.study_uid;
-  const best = hasRoom ? priorToCompare(of, assessmentOf) : undefined;
-  const [prior, setPrior] = useState(best);
-  const isUnfit = !!prior && (!of.studies.some(it => it.study_uid === prior && it.here) || qualityOf(assessmentOf(prior)) === 'failed');
-  if (prior !== best && (isUnfit || !hasViewed(main))) setPrior(best);
-  return useMemo(() => ({ uids: prior ? [main, prior] : [main] }), [main, prior]);
+  const follow = (from: Comparison, hasBegun: boolean) => nextComparison(hasRoom ? of : { ...of, priors: undefined }, history, from, hasBegun);
+  const [current, setCurrent] = useState(() => follow({ isWithheld: false }, false));
+  const { prior, isWithheld } = follow(current, hasViewed(main));
+  if (prior !== current.prior || isWithheld !== current.isWithheld) setCurrent({ prior, isWithheld });
+  return useMemo(() => ({ uids: prior ? [main, prior] : [main], isPriorWithheld: isWithheld }), [main, prior, isWithheld]);
 }
 
 function CaseView({ of }: { of: Case }) {
@@ -110,7 +110,8 @@ function CaseView({ of }: { of: Case }) {
   const placeRef = useRef<ShownPlace>(null);
   function switchViewer() {
     const at = placeRef.current?.();
-    if (view && at) show(view.uids, { study_uid: at.study, series_uid: at.series, sop_instance_uid: at.slice.uid }, at.slice.frame);
+    // A view of the user's own would keep a prior that may yet fail.
+    if (view && at && !view.isPriorWithheld) show(view.uids, { study_uid: at.study, series_uid: at.series, sop_instance_uid: at.slice.uid }, at.slice.frame);
     choose(isLight ? 'full' : 'light');
   }
   useShortcutsIn(document);

@@ -20,7 +20,7 @@ interface State {
   /** Of each frame that exists. */
   addresses: string[];
   front: number;
-  open?: { id: string; title: string; marks: Marks };
+  open?: { id: string; title: string; marks: Marks; isPriorWithheld?: boolean };
   screen?: Window;
   /** The user has turned to another case in another window. */
   isAway?: boolean;
@@ -62,13 +62,13 @@ export function closeSecondScreen() {
 }
 
 /** Shows the address for as long as the caller is on the page, and opens the next one out of sight. */
-export function useStage({ id, title, marks }: NonNullable<State['open']>, address?: string, next?: string) {
+export function useStage({ id, title, marks, isPriorWithheld }: NonNullable<State['open']>, address?: string, next?: string) {
   useLayoutEffect(() => {
     if (!address) return;
     const front = state.addresses[1 - state.front] === address ? 1 - state.front : state.front;
-    update({ front, addresses: withAddress(front, address), open: { id, title, marks } });
+    update({ front, addresses: withAddress(front, address), open: { id, title, marks, isPriorWithheld } });
     return () => update({ open: undefined });
-  }, [address, title, marks]);
+  }, [address, title, marks, isPriorWithheld]);
   useEffect(() => {
     const ahead = (address && next) || '';
     if (!ahead && !state.addresses[1 - state.front]) return;
@@ -144,7 +144,7 @@ export function Stage() {
   }, [screen, language]);
   const shown = !isLocked && open?.id === id && !(screen && isAway) ? open : undefined;
   const frames = !isLocked && addresses.map((address, at) => (
-    <Frame key={`${at}${language}`} address={address} marks={at === front ? shown?.marks : undefined} style={screen && FILL} />
+    <Frame key={`${at}${language}`} address={address} marks={at === front ? shown?.marks : undefined} isPriorWithheld={shown?.isPriorWithheld} style={screen && FILL} />
   ));
   if (!screen) return <div ref={keepSize} className={shown ? 'frame' : 'frame idle'}>{frames}</div>;
   const caption = <p style={{ margin: 0, lineHeight: '32px', textAlign: 'center' }}>{shown?.title ?? t('secondScreenIdle')}</p>;
@@ -159,7 +159,7 @@ export function Stage() {
 }
 
 /** It is out of sight unless it has a case's marks. */
-function Frame({ address, marks, style }: { address: string; marks?: Marks; style?: CSSProperties }) {
+function Frame({ address, marks, isPriorWithheld, style }: { address: string; marks?: Marks; isPriorWithheld?: boolean; style?: CSSProperties }) {
   const { t } = useText();
   const [events, setEvents] = useState<Document | null>(null);
   // Scrolling through loaded images makes no request, and must still count as activity.
@@ -172,6 +172,7 @@ function Frame({ address, marks, style }: { address: string; marks?: Marks; styl
       src={`${window.location.origin}/viewer-standby`}
       data-address={address}
       data-reading={marks ? 'shown' : 'hidden'}
+      data-withholding={isPriorWithheld || undefined}
       style={{ ...style, visibility: marks ? 'visible' : 'hidden' }}
       onLoad={event => setEvents(event.currentTarget.contentDocument)}
     />
