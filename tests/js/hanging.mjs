@@ -1,4 +1,4 @@
-// Checks how series are described, ordered, windowed and paired, and which prior is compared: `node hanging.mjs`.
+// Checks how series are described, ordered, windowed, paired and played, and which prior is compared: `node hanging.mjs`.
 
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
-const modules = ['light/description', 'light/hanging', 'light/order', 'light/windows', 'src/pages/consultation/comparison'];
+const modules = ['light/description', 'light/hanging', 'light/order', 'light/stack', 'light/windows', 'src/pages/consultation/comparison'];
 const stdin = { contents: modules.map(name => `export * from './${name}';`).join(''), resolveDir: fileURLToPath(new URL('../../node/console', import.meta.url)) };
 const { outputFiles } = createRequire(join(cache, 'console/'))('esbuild').buildSync({ stdin, bundle: true, format: 'esm', write: false });
-const { bestPair, commonWindow, counterparts, describe, inOrder, layout, nextComparison, priorToCompare, sideConflict, Windows } =
+const { bestPair, commonWindow, counterparts, describe, inOrder, layout, nextComparison, priorToCompare, sideConflict, Stack, Windows } =
   await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
 
 const AXIAL = '1\\0\\0\\0\\1\\0';
@@ -153,6 +153,37 @@ windows.learn(windowed);
 assert.deepEqual(windowed.map(image => windows.of(image)[0]), [3, 4, 3, 4, 3, 4]);
 assert.deepEqual(commonWindow('PT', [[50, 100], [5000, 10_000], [60, 80]]), [100, 200]);
 assert.deepEqual(commonWindow('CT', [[0, 2000], [500, 3000]]), [500, 3000]);
+
+// A clip, on a simulated clock whose timers fire `lateMs` late. Returns the frame on the screen after that time.
+function frameAfter(ms, { frameMs, lateMs = 0 }) {
+  let now = 0;
+  let timer;
+  performance.now = () => now;
+  globalThis.window = { setTimeout: (action, delay) => void (timer = { action, at: now + Math.max(delay, 0) + lateMs }) };
+  const picture = { quality: 'original', bytes: 1, legend: { frame_ms: frameMs } };
+  const frames = { get: () => picture, request() {}, failures: new Map(), tookMs: { original: 0, draft: Infinity } };
+  const slices = Array.from({ length: 100 }, (_, at) => ({ uid: 'clip', frame: at + 1 }));
+  const pane = { needs: () => ({}), draw() {}, onPlayed() {} };
+  const stack = new Stack({ list: () => new Promise(() => {}) }, { examples: [], slices }, frames, pane);
+  stack.togglePlay();
+  while (timer.at <= ms) {
+    now = timer.at;
+    timer.action();
+  }
+  delete performance.now;
+  delete globalThis.window;
+  return stack.shown.slice.frame;
+}
+
+for (const [name, clip, expected] of [
+  ['25 frames a second', { frameMs: 40 }, 26],
+  ['50 frames a second', { frameMs: 20 }, 51],
+  ['no stated rate', {}, 11],
+  ['late timers do not add up', { frameMs: 40, lateMs: 10 }, 26],
+  ['a slow computer, which last draws at 960 ms, leaves out frames', { frameMs: 20, lateMs: 40 }, 49],
+]) {
+  assert.equal(frameAfter(1010, clip), expected, name);
+}
 
 // The prior. Its UID is its place in the node's ranking.
 const PASSED = { result: 'pass' };
