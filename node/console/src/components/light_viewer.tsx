@@ -136,7 +136,8 @@ function Opened({ reopen, ...props }: Props & { reopen: () => void }) {
 
 function Notices({ study, outline, arrival, error, isDated }: Watched & { study: string; outline: Outline; isDated: boolean }) {
   const { t } = useText();
-  const date = isDated && `${formatDate(outline.study_date)} `;
+  const examined = outline.study_date ? t('examinedOn', { date: formatDate(outline.study_date) }) : t('examinedUndated');
+  const date = isDated && `${examined} · `;
   const warnings = [
     arrival?.state === 'arriving' && 'lightArriving',
     arrival?.state === 'interrupted' && 'lightInterrupted',
