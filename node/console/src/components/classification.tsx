@@ -2,7 +2,7 @@
 import { Checkbox, Form, Radio, Tag } from 'antd';
 import { useText } from '../i18n';
 import { Notice } from './feedback';
-import { Field } from './form';
+import { Field, FormWarning } from './form';
 
 export const isConcealed = (visibility?: string) => visibility === 'existence-only' || visibility === 'hidden';
 
@@ -24,7 +24,7 @@ export function ClassificationFields() {
       <Field name="visibility" label="visibility" extra={term('visibilityHelp', visibility ?? '')} required>
         <Radio.Group options={options('visibility')} />
       </Field>
-      {isConcealed(visibility) && <div className="form-note"><Notice type="warning" title={t('concealWarning')} /></div>}
+      {isConcealed(visibility) && <FormWarning><Notice type="warning" title={t('concealWarning')} /></FormWarning>}
       <Field name="marks" label="marks" extra={t('marksHelp')}><Checkbox.Group options={options('mark')} /></Field>
     </>
   );

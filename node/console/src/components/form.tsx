@@ -1,7 +1,8 @@
 // Forms that call the API. An error appears at its field, and what was typed stays.
 import { useMutation } from '@tanstack/react-query';
 import { Button, Checkbox, Form, type FormItemProps, Input, Modal } from 'antd';
-import { type ComponentProps, createContext, isValidElement, type MouseEvent, type ReactNode, useContext, useEffect, useId, useRef } from 'react';
+import { type ComponentProps, createContext, isValidElement, type MouseEvent, type ReactNode, useContext, useEffect, useId, useRef, useState } from 'react';
+import { createPortal } from 'react-dom';
 import { problemOf, type Schema } from '../api/client';
 import { type TextKey, useText } from '../i18n';
 import type { NumberRange } from '../numbers';
@@ -9,6 +10,7 @@ import { Explanation, Failure } from './feedback';
 import { NumberInput, useRangeHelp } from './number_input';
 
 const FieldError = createContext<{ field: string; error: unknown } | null>(null);
+const WarningSlot = createContext<HTMLElement | null>(null);
 
 /** Enter counts once if it is pressed again this soon, with nothing typed in between. */
 const DOUBLE_ENTER_MS = 500;
@@ -20,6 +22,19 @@ export function ignoreSecondClicks() {
     event.preventDefault();
     event.stopPropagation();
   }, true);
+}
+
+/** Shows the topmost of these fields with its label. Its scroll margins keep it clear of a dialog's title and of the buttons. */
+function reveal(formName: string, fields: string[]) {
+  const ids = fields.map(field => CSS.escape(`${formName}_${field}`));
+  const topmost = ids.length ? document.querySelector(ids.map(id => `#${id}, [for=${id}]`).join()) : null;
+  topmost?.closest('.ant-form-item')?.scrollIntoView({ block: 'nearest' });
+}
+
+/** Shows a notice that comes and goes while a form is filled in. It stands beside the form's buttons, so no field moves. */
+export function FormWarning({ children }: { children: ReactNode }) {
+  const slot = useContext(WarningSlot);
+  return slot && createPortal(children, slot);
 }
 
 interface FormProps<Values> {
@@ -38,13 +53,15 @@ export function ActionForm<Values extends object>(props: FormProps<Values>) {
   const { action, submit, initial, fieldOf = problem => problem.field, danger, onChange, onCancel, children } = props;
   const { t } = useText();
   const [form] = Form.useForm<Values>();
+  const name = useId();
+  const [warningSlot, setWarningSlot] = useState<HTMLElement | null>(null);
   // `isPending` changes only with a later render, which a second submission can precede.
   const [isSending, lastEnter] = [useRef(false), useRef(-Infinity)];
   const { mutate, reset, error, isPending } = useMutation({ mutationFn: action, onSettled: () => void (isSending.current = false) });
   const field = error && fieldOf(problemOf(error));
   const atField = field && field in form.getFieldsValue() ? { field, error } : null;
   useEffect(() => {
-    if (atField) form.scrollToField(atField.field);
+    if (atField) reveal(name, [atField.field]);
   }, [error]);
 
   function send(values: Values) {
@@ -63,24 +80,25 @@ export function ActionForm<Values extends object>(props: FormProps<Values>) {
   return (
     <Form
       form={form}
-      name={useId()}
+      name={name}
       layout="vertical"
       autoComplete="off"
-      scrollToFirstError
       initialValues={initial}
       onFinish={send}
+      onFinishFailed={({ errorFields }) => reveal(name, errorFields.map(failed => failed.name.join('_')))}
       onValuesChange={changed => {
         lastEnter.current = -Infinity;
         if (error) reset();
         onChange?.(changed);
       }}
     >
-      <FieldError value={atField}>{children}</FieldError>
+      <FieldError value={atField}><WarningSlot value={warningSlot}>{children}</WarningSlot></FieldError>
       <div className="stack">
         {!atField && <Failure error={error} />}
-        <div className="row">
+        <div className="row form-buttons">
           <Button type="primary" danger={danger} htmlType="submit" loading={isPending} onClick={ignoreSecondEnter}>{t(submit)}</Button>
           {onCancel && <Button onClick={onCancel}>{t('cancel')}</Button>}
+          <div ref={setWarningSlot} className="form-warnings brief-notices" />
         </div>
       </div>
     </Form>

@@ -12,6 +12,8 @@ export const SCREENING_TEXT = {
   screeningWithValue: ['{warning}: {values}', '{warning}：{values}'],
   screeningSampled: ['{value} (sampled {date})', '{value}（{date} 采样）'],
   screeningEntered: ['eGFR {value} (entered {date})', '肾小球滤过率 {value}（{date} 填写）'],
+  screeningAskDoctor: ['Next: have the ordering doctor decide whether to go ahead, change the examination or postpone it.', '下一步：请开单医师决定照常检查、更改项目还是改期。'],
+  screeningAskPatient: ['Next: check this with the patient, and correct the answers if they are wrong.', '下一步：向患者核实，如填写有误请更正。'],
   screeningFormUnchecked: ['Kidney results and contrast reactions could not be read. Ask the patient.', '未能读取肾功能结果和对比剂不良反应记录，请当面询问患者。'],
   screeningTask: ['Check before the examination', '检查前核实'],
   screeningGaps: ['Not answered: {questions}', '尚未填写：{questions}'],

@@ -25,20 +25,22 @@ export function Registered({ of, listed, areAnswersLost, onOpen, onChanged }: Pr
   const [isScreening, setScreening] = useState(false);
   const words = wordsOf(of);
   const isWaiting = (listed ?? of).state === 'scheduled';
-  const decide = mayDecide && listed && <Button type="primary" onClick={() => onOpen(listed)}>{t('bookingDecide')}</Button>;
+  const decide = mayDecide && listed && <Button size="small" type="primary" onClick={() => onOpen(listed)}>{t('bookingDecide')}</Button>;
   return (
-    <section className="stack tight" aria-label={t('bookingLast')}>
-      {listed?.prompt === 'undecided' && (
-        <Alert type="warning" showIcon title={t('bookingRecognisable', words)} description={t('bookingRecognisableHelp')} action={decide} />
-      )}
-      {listed && <AcceptedInstead of={listed} onChanged={onChanged} />}
-      {listed && <AlertNotice of={listed.alert} subject={`${words.name} · ${words.item}`} />}
-      {areAnswersLost && <Notice type="warning" title={t('screeningNotSaved')} />}
-      <OptOutWarning of={of} />
-      <div className="row" role="status">
+    <section className="last-registration" aria-label={t('bookingLast')}>
+      <div role="status">
         <strong>{t('bookingDone', words)}</strong>
-        {(!listed || listed.is_checking) && <span className="muted">{t('bookingChecking')}</span>}
-        {screens && isWaiting && <Button size="small" onClick={() => setScreening(true)}>{t('bookingScreen')}</Button>}
+        {screens && isWaiting && <div><Button size="small" onClick={() => setScreening(true)}>{t('bookingScreen')}</Button></div>}
+      </div>
+      <div className="brief-notices">
+        {listed && <AlertNotice of={listed.alert} subject={`${words.name} · ${words.item}`} />}
+        {listed?.prompt === 'undecided' && (
+          <Alert type="warning" showIcon title={t('bookingRecognisable', words)} description={t('bookingRecognisableHelp')} action={decide} />
+        )}
+        {listed && <AcceptedInstead of={listed} onChanged={onChanged} />}
+        {areAnswersLost && <Notice type="warning" title={t('screeningNotSaved')} />}
+        <OptOutWarning of={of} />
+        {(!listed || listed.is_checking) && <p className="muted">{t('bookingChecking')}</p>}
       </div>
       {isScreening && <BookingScreening of={of} onClose={() => setScreening(false)} />}
     </section>

@@ -36,7 +36,7 @@ export function Refer({ subject, initial }: Partial<Props>) {
       <Button type={subject ? 'default' : 'primary'} onClick={() => setOpened({})}>{t('referralNew')}</Button>
       {opened && (
         <Dialog title={t('referralNew')} width={720} onClose={() => setOpened(undefined)}>
-          <div className="stack">
+          <div className="stack referral-letter">
             {!subject && <SearchBox label="referralPatient" onSearch={search => setOpened({ search })} />}
             {chosen && <Letter key={opened.search?.id} subject={chosen} initial={initial} />}
           </div>
@@ -90,21 +90,22 @@ function Letter({ subject, initial }: Props) {
       {form => (!form.hospitals.length ? <Notice type="warning" title={t('referralNoHospital')} /> : (
         <>
           <PatientLabel of={form} />
-          <ContrastReactions patient={form.patient} />
-          <ActionForm<Values> submit="referralSend" action={send} initial={defaults(form)}>
-            <Field name="kind" label="referralKind"><Radio.Group options={options('referralKind')} /></Field>
-            <Field name="to" label="referralTo" required><Select options={form.hospitals.map(value => ({ value, label: contactOf(value, nameOf(value)) }))} /></Field>
-            <LetterSlot patient={form.patient}>
-              <Field name="wanted" label="referralWanted" required><Input maxLength={LINE_CHARS_MAX} /></Field>
-              <Field name="date" label="referralDate" required><Input type="date" /></Field>
-            </LetterSlot>
-            <TextField name="reason" label="referralReason" charsMax={TEXT_CHARS_MAX} required />
-            <Field name="urgency" label="urgency" extra={t('referralUrgencyHelp')}><Radio.Group options={options('urgency')} /></Field>
-            <Field name="phone" label="referralPhone"><Input maxLength={LINE_CHARS_MAX} /></Field>
-            <ReferralQuestions patient={form.patient} person={form.person} />
-            <StudiesField studies={form.studies} />
-            <AgreementField />
-          </ActionForm>
+          <ContrastReactions patient={form.patient}>
+            <ActionForm<Values> submit="referralSend" action={send} initial={defaults(form)}>
+              <Field name="kind" label="referralKind"><Radio.Group options={options('referralKind')} /></Field>
+              <Field name="to" label="referralTo" required><Select options={form.hospitals.map(value => ({ value, label: contactOf(value, nameOf(value)) }))} /></Field>
+              <LetterSlot patient={form.patient}>
+                <Field name="wanted" label="referralWanted" required><Input maxLength={LINE_CHARS_MAX} /></Field>
+                <Field name="date" label="referralDate" required><Input type="date" /></Field>
+              </LetterSlot>
+              <TextField name="reason" label="referralReason" charsMax={TEXT_CHARS_MAX} required />
+              <Field name="urgency" label="urgency" extra={t('referralUrgencyHelp')}><Radio.Group options={options('urgency')} /></Field>
+              <Field name="phone" label="referralPhone"><Input maxLength={LINE_CHARS_MAX} /></Field>
+              <ReferralQuestions patient={form.patient} person={form.person} />
+              <StudiesField studies={form.studies} />
+              <AgreementField />
+            </ActionForm>
+          </ContrastReactions>
         </>
       ))}
     </Loaded>

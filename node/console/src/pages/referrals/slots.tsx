@@ -1,12 +1,12 @@
 // The fields that choose one of another hospital's free slots.
 import { useQuery } from '@tanstack/react-query';
-import { Button, Form, Input, Select } from 'antd';
+import { Alert, Button, Form, Input, Select } from 'antd';
 import { type ReactNode, useEffect } from 'react';
 import { matchesItem, useCatalogue, useNames } from '../../api/catalogue';
 import { api, call, type Schema } from '../../api/client';
 import { isOnlyRemoteDoubt } from '../../components/doubts';
 import { Failure, Notice } from '../../components/feedback';
-import { Field } from '../../components/form';
+import { Field, FormWarning } from '../../components/form';
 import { useText } from '../../i18n';
 import { promptRoute } from '../recognition/link';
 
@@ -40,7 +40,7 @@ export function ItemField({ to, required }: { to: string; required?: boolean }) 
   const choices = useItemChoices(data?.items ?? []);
   return (
     <>
-      {error && <Form.Item><Failure error={error} retry={refetch} /></Form.Item>}
+      <FormWarning><Failure error={error} retry={refetch} /></FormWarning>
       {(required || !!data?.items.length) && (
         <Field name="item" label="slotItem" required={required} preserve={false} extra={!required && t('slotItemHelp')}>
           <Select allowClear={!required} {...choices} />
@@ -64,8 +64,8 @@ export function SlotFields({ to, item: fixed }: { to: string; item?: string }) {
   return (
     <>
       <Field name="date" label="slotDay" required><Input type="date" /></Field>
-      {error && <Form.Item><Failure error={error} retry={refetch} /></Form.Item>}
-      {data?.paused && <Form.Item><Notice type="warning" title={t('slotPaused')} /></Form.Item>}
+      <FormWarning><Failure error={error} retry={refetch} /></FormWarning>
+      {data?.paused && <FormWarning><Notice type="warning" title={t('slotPaused')} /></FormWarning>}
       <Field name="slot" label="slotTime" required extra={!!date && options?.length === 0 && t('slotNone')}><Select loading={isFetching} options={options} /></Field>
       <Field name="patient_phone" label="slotPhone" extra={t('slotPhoneHelp')}><Input type="tel" /></Field>
     </>
@@ -77,15 +77,11 @@ function Recognition(body: { patient: string; item: string }) {
   const { t } = useText();
   const { data, error } = useQuery({ queryKey: ['slot-check', body], queryFn: () => call(api.POST('/recognition/checks', { body })), gcTime: 0, refetchOnWindowFocus: 'always' });
   if (data?.prompt && !data.prompt.decision?.reason) {
-    return (
-      <Form.Item>
-        <Notice type="warning" title={t('slotRecognisable')} />
-        <Button type="link" target="_blank" href={`#/${promptRoute(data.prompt.id)}`}>{t('slotDecide')}</Button>
-      </Form.Item>
-    );
+    const decide = <Button type="link" size="small" target="_blank" href={`#/${promptRoute(data.prompt.id)}`}>{t('slotDecide')}</Button>;
+    return <FormWarning><Alert type="warning" showIcon title={t('slotRecognisable')} action={decide} /></FormWarning>;
   }
   const isUnclear = !!error || (!!data && !data.prompt && data.state !== 'none' && !isOnlyRemoteDoubt(data.coded_missing));
-  return isUnclear && <Form.Item><Notice type="warning" title={t('slotUnchecked')} /></Form.Item>;
+  return isUnclear && <FormWarning><Notice type="warning" title={t('slotUnchecked')} /></FormWarning>;
 }
 
 /** A new letter's slot if the hospital has the examination on offer, or else `children`. */

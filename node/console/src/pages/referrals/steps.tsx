@@ -4,7 +4,7 @@ import { Button, Form, Input, Spin } from 'antd';
 import { useEffect, useRef, useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
 import { Failure, Notice } from '../../components/feedback';
-import { Field, FormDialog, TextField } from '../../components/form';
+import { Field, FormDialog, FormWarning, TextField } from '../../components/form';
 import { formatDate, formatName, halfWidth } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
@@ -118,7 +118,7 @@ function ResultStudies({ sent, ...subject }: { referral: string; patient?: strin
       {error && !!(subject.patient || sent.length) && <Form.Item><Failure error={error} /></Form.Item>}
       {found && <Form.Item><PatientLabel of={found} /></Form.Item>}
       <StudiesField studies={studies} />
-      {ticked && sent.some(it => !ticked.includes(it.study_uid)) && <Form.Item><Notice type="warning" title={t('referralUnticked')} /></Form.Item>}
+      {ticked && sent.some(it => !ticked.includes(it.study_uid)) && <FormWarning><Notice type="warning" title={t('referralUnticked')} /></FormWarning>}
       {!!ticked?.length && <AgreementField />}
     </>
   );

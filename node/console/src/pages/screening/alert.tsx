@@ -3,6 +3,7 @@ import type { Schema } from '../../api/client';
 import { Notice } from '../../components/feedback';
 import { formatTime } from '../../format';
 import { useText } from '../../i18n';
+import { EGFR_UNIT } from './questions';
 
 export type ScreeningAlert = Schema['ScreeningAlert'];
 
@@ -22,7 +23,7 @@ function useLines({ warnings, dangers, result, entered_egfr: entered }: Screenin
     const value = [result.name, result.value, result.unit].filter(Boolean).join(' ');
     values.push(t('screeningSampled', { value, date: result.observed.slice(0, 10) }));
   }
-  if (entered) values.push(t('screeningEntered', { value: entered.value, date: formatTime(entered.time).slice(0, 10) }));
+  if (entered) values.push(t('screeningEntered', { value: `${entered.value} ${EGFR_UNIT}`, date: formatTime(entered.time).slice(0, 10) }));
 
   function textOf(warning: string) {
     const name = term('screeningWarning', warning);
@@ -37,11 +38,11 @@ export function AlertTags({ of }: { of: ScreeningAlert }) {
   return useLines(of).map(({ text, isDanger }) => <span key={text} className={isDanger ? 'tag alarm' : 'tag caution'}>{text}</span>);
 }
 
-/** `subject` says whose examination it is, where that is not obvious. */
-export function AlertNotice({ of, subject }: { of: ScreeningAlert; subject?: string }) {
+/** `subject` says whose examination it is, where that is not obvious. `advice` follows the warnings. */
+export function AlertNotice({ of, subject, advice }: { of: ScreeningAlert; subject?: string; advice?: string }) {
   const { t } = useText();
   const lines = useLines(of).map(line => line.text);
-  if (!lines.length) return null;
+  if (!lines.length) return advice ? <p>{advice}</p> : null;
   const title = [subject, t('screeningWarnings')].filter(Boolean).join(' · ');
-  return <Notice type={hasDanger(of) ? 'error' : 'warning'} title={title} lines={[lines.join(' · ')]} />;
+  return <Notice type={hasDanger(of) ? 'error' : 'warning'} title={title} lines={[lines.join(' · '), ...(advice ? [advice] : [])]} />;
 }

@@ -4,6 +4,7 @@ import { Form } from 'antd';
 import { useEffect, useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
 import { Notice } from '../../components/feedback';
+import { FormWarning } from '../../components/form';
 import { halfWidth } from '../../format';
 import { useText } from '../../i18n';
 import { AlertNotice, withoutReaction } from './alert';
@@ -27,20 +28,23 @@ function useTypedEgfr() {
 function BookingQuestions(planned: Schema['PlannedExamination']) {
   const { t } = useText();
   const body = { ...planned, egfr: useTypedEgfr() };
-  const { data, isError } = useQuery({
+  const { data: latest, isError } = useQuery({
     queryKey: [SCREENING, 'questions', body],
     queryFn: async () => ({ ...(await call(api.POST('/screenings/questions', { body }))), patient: body.patient }),
     enabled: !!body.examination,
     placeholderData: keepPreviousData,
   });
+  // The questions stay if a later check fails.
+  const [data, setData] = useState(latest);
+  if (latest && latest !== data) setData(latest);
   const asked = QUESTIONS.filter(question => data?.questions.includes(question));
-  if (isError) return <div className="form-note"><Notice type="warning" title={t('screeningFormUnchecked')} /></div>;
-  if (!body.examination || !data || !asked.length) return null;
+  const unchecked = isError && <FormWarning><Notice type="warning" title={t('screeningFormUnchecked')} /></FormWarning>;
+  if (!body.examination || !data || !asked.length) return unchecked;
   // A referral's pages show the recorded reactions themselves.
   const alert = body.to ? withoutReaction(data.alert) : data.alert;
   return (
     <section aria-label={t('screening')}>
-      {data.patient === body.patient && !!alert.warnings.length && <div className="form-note"><AlertNotice of={alert} /></div>}
+      {unchecked || (data.patient === body.patient && <FormWarning><AlertNotice of={alert} /></FormWarning>)}
       <p className="form-note"><strong>{t('screening')}</strong> <span className="muted">{t('screeningWhileBooking')}</span></p>
       <div className="pair">{asked.map(name => <QuestionField key={name} name={name} />)}</div>
     </section>

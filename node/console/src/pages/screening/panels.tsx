@@ -1,6 +1,7 @@
 // Screening on the requester's pages.
 import { useQuery } from '@tanstack/react-query';
-import { Card } from 'antd';
+import { Card, Spin } from 'antd';
+import type { ReactNode } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, BACKGROUND, call } from '../../api/client';
 import { Notice } from '../../components/feedback';
@@ -18,13 +19,15 @@ function usePatientScreening(patient: string) {
   });
 }
 
-export function ContrastReactions({ patient }: { patient: string }) {
+/** `children` wait for the answer, so that a warning does not push them down. */
+export function ContrastReactions({ patient, children }: { patient: string; children?: ReactNode }) {
   const { t } = useText();
-  const { data, isError } = usePatientScreening(patient);
+  const { data, isError, isLoading, isFetched } = usePatientScreening(patient);
   return (
     <>
       {isError && <Notice type="warning" title={t('screeningUnknown')} />}
       {data && <ContrastHistory of={data.history} patient={patient} />}
+      {children && (isLoading && !isFetched ? <Spin /> : children)}
     </>
   );
 }

@@ -10,6 +10,8 @@ const ANSWERS = ['severity', 'infection', 'pregnancy', 'implants', 'reaction', '
 const CONDITIONS = ['metformin', 'hyperthyroidism', 'asthma'] as const;
 export const QUESTIONS = [...ANSWERS, ...CONDITIONS];
 
+export const EGFR_UNIT = 'mL/min/1.73m²';
+
 export type Question = (typeof QUESTIONS)[number];
 /** The value of each field. It may be `unknown`, and null is unanswered. */
 export type Replies = Partial<Record<Question, string | number | boolean | null>> & { note?: string };
@@ -42,6 +44,12 @@ export function formOf(replies: Replies): Schema['ScreeningForm'] {
   return { ...recordOf(ANSWERS, replies), egfr, note: replies.note, conditions: recordOf(CONDITIONS, replies) };
 }
 
+/** A reply in words. The only number is the eGFR. */
+export function useReplyText() {
+  const { term } = useText();
+  return (reply: string | number | boolean) => (typeof reply === 'number' ? `${reply} ${EGFR_UNIT}` : term('screeningAnswer', String(reply)));
+}
+
 /** `allowed` are the choices that a registrar has, if a clinician has answered. */
 export function QuestionField({ name, allowed }: { name: Question; allowed?: string[] }) {
   const { t, term } = useText();
@@ -50,7 +58,9 @@ export function QuestionField({ name, allowed }: { name: Question; allowed?: str
   const limit = allowed && t(allowed.length > 1 ? 'screeningRaiseOnly' : 'screeningLocked');
   return (
     <Field name={name} caption={term('screeningQuestion', name)} extra={limit ?? (name === 'egfr' && t('screeningEgfrHelp'))}>
-      {name === 'egfr' ? <NumberInput min={0} max={300} precision={3} disabled={!!allowed} /> : <Radio.Group name={name} options={choices} />}
+      {name === 'egfr'
+        ? <NumberInput min={0} max={300} precision={3} suffix={EGFR_UNIT} disabled={!!allowed} />
+        : <Radio.Group name={name} options={choices} />}
     </Field>
   );
 }

@@ -11,9 +11,10 @@ import { formatDate, formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { PatientLabel, plainId, usePersonText } from '../patients/person';
+import { useAdvice } from './advice';
 import { AlertNotice, withoutReaction } from './alert';
 import { ContrastForm, ContrastLine, NOTE_CHARS_MAX, type Sheet, useRefresh } from './contrast';
-import { askedIn, formOf, gapsIn, initialOf, presentReplies, QuestionField, QUESTIONS, type Replies, repliesOf } from './questions';
+import { askedIn, formOf, gapsIn, initialOf, presentReplies, QuestionField, QUESTIONS, type Replies, repliesOf, useReplyText } from './questions';
 import { useVersions } from './versions';
 
 interface DialogProps {
@@ -30,8 +31,9 @@ const questionsOf = (of: Sheet, replies: Replies) => QUESTIONS.filter(question =
 
 /** Its place shows the recorded reactions, so they are not repeated. */
 export function SheetAlert({ of, subject }: { of: Sheet; subject?: string }) {
+  const advice = useAdvice(of);
   const hasRecord = of.history.some(record => record.dose.reaction && record.id !== of.given?.id);
-  return <AlertNotice of={hasRecord ? withoutReaction(of.alert) : of.alert} subject={subject} />;
+  return <AlertNotice of={hasRecord ? withoutReaction(of.alert) : of.alert} subject={subject} advice={advice} />;
 }
 
 /** The answers and the steps. A `SheetAlert` belongs above it. */
@@ -77,8 +79,9 @@ interface EntryProps {
 
 function Entry({ of, entry: { answers, by, site_name, time }, conditions, label }: EntryProps) {
   const { term } = useText();
+  const replyText = useReplyText();
   const replies = repliesOf(answers, conditions);
-  const lines = questionsOf(of, replies).map(it => `${term('screeningQuestion', it)}: ${term('screeningAnswer', String(replies[it] ?? '—'))}`);
+  const lines = questionsOf(of, replies).map(it => `${term('screeningQuestion', it)}: ${replyText(replies[it] ?? '—')}`);
   return (
     <div>
       <p className="written">{[...lines, answers.note].filter(Boolean).join(' · ')}</p>
@@ -145,6 +148,7 @@ function AnswersForm({ of: latest, limits, onClose }: DialogProps & { limits: Sc
 function ConsentSheet({ of, performer, onClose }: DialogProps) {
   const [{ t, term, terms }, { inFull }, { nameOf }, { site }] = [useText(), usePersonText(), useSites(), useSession().session.user];
   const { isClinician } = useAbilities();
+  const replyText = useReplyText();
   const replies = presentReplies(of);
   const resultText = ({ name, value, unit, flag, range, observed }: Schema['LabResult']) =>
     [name, value, unit, flag, range && t('labRange', { range }), `(${observed})`].filter(Boolean).join(' ');
@@ -152,7 +156,7 @@ function ConsentSheet({ of, performer, onClose }: DialogProps) {
     [t('patient'), `${inFull(of.person)} · ${plainId(of.patient)}`],
     [t('screeningPerformer'), performer],
     [t('bookingItem'), [of.examination, formatDate(of.date), of.accession].filter(Boolean).join(' · ')],
-    ...questionsOf(of, replies).map(it => [term('screeningQuestion', it), term('screeningAnswer', String(replies[it] ?? BLANK))]),
+    ...questionsOf(of, replies).map(it => [term('screeningQuestion', it), replyText(replies[it] ?? BLANK)]),
     [t('labKidney'), of.kidney.map(resultText).join(' · ')],
     [t('screeningNote'), replies.note],
     [t('screeningWarnings'), terms('screeningWarning', of.warnings)],
