@@ -25,7 +25,7 @@ const ADVICE = '建议4周后复查胸部CT平扫';
 const FURTHER = '建议增强CT进一步检查';
 const WARNINGS = ['有对比剂不良反应史', '肾功能异常'];
 const LAPTOP = { width: 1366, height: 768 };
-const LOW_EGFR = /肾功能异常：肾小球滤过率 25（\d{4}-\d\d-\d\d 填写）/;
+const LOW_EGFR = /肾功能异常：肾小球滤过率 25 mL\/min\/1\.73m²（\d{4}-\d\d-\d\d 填写）/;
 const PERFORMED = new RegExp(`复查日期 ${repeated} · .*city`);
 const IMPRESSION = '右肺上叶结节，考虑炎性。';
 const EARLIER = `上次报告（检查日期 ${examined}）：${IMPRESSION}`;
@@ -42,6 +42,14 @@ async function fromTheTop(...locators) {
   await inFirstScreen(...locators);
   const tops = await Promise.all(locators.map(async locator => Math.round((await locator.first().boundingBox()).y)));
   assert.deepEqual(tops, [...tops].sort((one, other) => one - other), locators.join());
+}
+
+/** The controls are where they were before `change`. */
+async function stayInPlace(controls, change) {
+  const places = () => Promise.all(controls.map(control => control.boundingBox()));
+  const before = await places();
+  await change();
+  assert.deepEqual(await places(), before);
 }
 
 /** Opens a sheet, and checks what the printer gets. Returns that text. */
@@ -66,11 +74,13 @@ async function book(page) {
   await tick(dialog(page), '转检');
   await choose(page, '预约检查项目', ITEM);
   await field(page, '预约日期').fill(DAY);
-  await choose(page, '可约时段', '09:30');
   await field(page, '病情及转诊原因').fill('咳嗽两周。');
   await tick(question(page, '正在服用二甲双胍'), '有');
   await tick(question(page, '哮喘'), '无');
   await dialog(page).getByText('患者口头同意').click();
+  await button(page, '提交转诊').click();
+  await inFirstScreen(dialog(page).getByText('可约时段', { exact: true }), question(page, '可约时段').getByText('此项为必填项'));
+  await choose(page, '可约时段', '09:30');
   await screenshot(page, shots, 'pathway-booking');
   await submit(page, '提交转诊');
 }
@@ -85,7 +95,7 @@ async function answer(page) {
   await field(page, '肾小球滤过率').fill('44.9');
   await submit(page, '保存');
   for (const text of WARNINGS) await see(page, text);
-  await see(page, '肾小球滤过率: 44');
+  await see(page, '肾小球滤过率: 44 mL/min/1.73m²');
   await printed(page, '知情同意书', ['检查医院', /^不详$/, '正在服用二甲双胍']);
 }
 
@@ -133,19 +143,34 @@ async function registerWithAnswers(page) {
   await choose(page, '开单医师', '测试主治');
   await field(page, '病史及检查目的').fill('咳嗽两周。');
   await tick(asked('哮喘'), '有');
-  await field(page, '肾小球滤过率').fill('25');
-  await inFirstScreen(page.getByText('肾功能异常'), button(page, '登记'));
+  await field(page, '患者电话').fill('13800000000');
+  await stayInPlace([asked('正在服用二甲双胍'), button(page, '登记')], async () => {
+    await field(page, '肾小球滤过率').fill('25');
+    await inFirstScreen(page.getByText('肾功能异常'), button(page, '登记'));
+  });
   await screenshot(page, shots, 'pathway-registration');
+  let release;
+  const isReleased = new Promise(resolve => (release = resolve));
+  await page.route('**/bookings', async route => {
+    if (route.request().method() === 'GET') await isReleased;
+    await route.continue();
+  });
   await button(page, '登记').click();
 
   const last = page.getByRole('region', { name: '上一条登记', exact: true });
-  await see(last, '有哮喘');
+  await see(last, '已登记');
+  await stayInPlace([field(page, '姓名')], async () => {
+    release();
+    await see(last, '有哮喘');
+  });
   await field(page, '姓名').fill('测试下一位');
   await inFirstScreen(last.getByText(`测试王芳 · ${ITEM}`), last.getByText(LOW_EGFR));
   await see(row(page, '测试王芳'), LOW_EGFR);
   await screenshot(page, shots, 'pathway-registered');
   await button(last, '筛查与知情同意书').click();
   await see(dialog(page), /尚未填写：.*甲亢$/);
+  await inFirstScreen(dialog(page).getByText(/请开单医师决定.*开单医师 测试主治.*患者电话 13800000000/));
+  await screenshot(page, shots, 'pathway-next-step', { animations: 'disabled' });
   await closeDialog(page);
 }
 
@@ -261,7 +286,11 @@ async function grown() {
   await fromTheTop(
     result(`检查日期 ${grownOn}`), result(GROWN), result('胸外科就诊。'), result('直径约 12 mm'), earlier(`检查日期 ${examined}`), earlier(IMPRESSION), button(page, '确认知悉'),
   );
+  await inFirstScreen(result('重点关注'), dialog(page).getByText(/\d+ 岁/));
   await screenshot(page, shots, 'pathway-grown', { animations: 'disabled' });
+  await button(page, '发起转诊').click();
+  assert.match(await field(page, '病情及转诊原因').inputValue(), new RegExp(`复查日期 ${grownOn}.*${GROWN}.*${examined}`, 's'));
+  await closeDialog(page);
 
   // A signed report is filed as a structured report and a PDF, and is shown once.
   await button(page, '查看全文').click();

@@ -1,17 +1,19 @@
 // One follow-up: the new report, then the earlier one, then what a doctor can do.
 import { Button } from 'antd';
 import { useState } from 'react';
+import { useAbilities } from '../../abilities';
 import { useSiteNames } from '../../api/sites';
-import { Dialog } from '../../components/form';
+import { Dialog, DialogPatient } from '../../components/form';
 import { ExaminationLine, ReportView, sectionsFrom } from '../../components/report';
-import { hadCritical, RiskTag } from '../../components/row_findings';
+import { RiskTag } from '../../components/row_findings';
 import { formatName } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { joined } from '../home/work';
 import { useOpenPatient } from '../patients/current';
-import { plainId } from '../patients/person';
+import { plainId, usePersonText } from '../patients/person';
 import { RefusalNotice } from '../patients/refusal';
+import { useReferralForm } from '../referrals/parts';
 import { ReportReading, ReportsDialog } from '../reports/reading';
 import { isWithheld, useAdviceText } from './results';
 import { type FollowUp, type List, Progress, Steps } from './steps';
@@ -20,8 +22,11 @@ export const patientOf = (of: FollowUp) => joined(formatName(of.patient_name), p
 
 export function FollowUpDialog({ of, list, onClose }: { of: FollowUp; list: List; onClose: () => void }) {
   const { t } = useText();
+  const { sexAndAge } = usePersonText();
+  // A follow-up has only the patient's name.
+  const person = useReferralForm({ patient: of.patient }, useAbilities().may('readings')).data?.person;
   return (
-    <Dialog title={joined(patientOf(of), of.phone)} width={760} onClose={onClose}>
+    <Dialog title={joined(patientOf(of), sexAndAge(person), of.phone)} width={760} onClose={onClose}>
       <div className="stack tight">
         {(list === 'open' && of.due) && (
           <p><strong>{t('followDueOn', { date: of.due })}</strong> {of.is_overdue && <span className="tag alarm">{t('followOverdue')}</span>}</p>
@@ -29,12 +34,14 @@ export function FollowUpDialog({ of, list, onClose }: { of: FollowUp; list: List
         <Progress of={of} list={list} />
         {(of.performed ?? isWithheld(of, list)) && (
           <section className="follow-up-result-section stack tight" aria-label={t('followResult')}>
-            <h2>{t('followResult')}</h2>
+            <div className="row"><h2>{t('followResult')}</h2><RiskTag findings={of.result} /></div>
             {of.performed ? <Result of={of} performed={of.performed} /> : <p>{t('followWithheld')}</p>}
           </section>
         )}
         <Earlier of={of} />
-        <div className="follow-up-steps"><Steps of={of} list={list} onDone={onClose} /></div>
+        <div className="follow-up-steps">
+          <DialogPatient value={formatName(of.patient_name)}><Steps of={of} list={list} onDone={onClose} /></DialogPatient>
+        </div>
       </div>
     </Dialog>
   );
@@ -46,8 +53,7 @@ function Result({ of, performed }: { of: FollowUp; performed: NonNullable<Follow
   const openPatient = useOpenPatient();
   const isOwn = performed.site === useSession().session.user.site;
   const examination = { date: performed.date, hospital: useSiteNames().nameOf(performed.site) };
-  const critical = hadCritical(of.result) && <p><RiskTag findings={of.result} /></p>;
-  if (!performed.has_report) return <>{critical}<ExaminationLine of={examination} /><p>{t('followUnreported')}</p></>;
+  if (!performed.has_report) return <><ExaminationLine of={examination} /><p>{t('followUnreported')}</p></>;
   const refusal = (error: unknown) => (
     <div className="stack tight">
       <RefusalNotice error={error} />
@@ -55,7 +61,7 @@ function Result({ of, performed }: { of: FollowUp; performed: NonNullable<Follow
     </div>
   );
   const query = { study: performed.study_uid, patient: of.patient, holder: isOwn ? undefined : performed.site };
-  return <ReportReading examination={examination} query={query} notice={critical} refusal={refusal} />;
+  return <ReportReading examination={examination} query={query} refusal={refusal} />;
 }
 
 function Earlier({ of }: { of: FollowUp }) {

@@ -10,6 +10,7 @@ import { formatName } from '../../format';
 import { type TextKey, useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { useOpenPatient } from '../patients/current';
+import { ReferFromFollowUp } from './referral';
 
 export type FollowUp = Schema['Page_FollowUp']['items'][number];
 export type List = Schema['FollowUpList'];
@@ -62,6 +63,7 @@ export function Steps({ of, list, onDone, onRead }: StepsProps) {
         {onRead && <Button size={size} type={list === 'done' ? 'primary' : 'default'} onClick={onRead}>{t(of.performed?.has_report ? 'followReadResult' : 'readReport')}</Button>}
         {!onRead && list === 'done' && <Button size={size} type="primary" onClick={() => step.mutate('acknowledge')}>{t('acknowledge')}</Button>}
         <Button size={size} onClick={() => openPatient(of.patient)}>{t('examsOpenPatient')}</Button>
+        {!onRead && <ReferFromFollowUp of={of} />}
         {isOpen && <Button size={size} onClick={() => setDialog('plan')}>{t('followPlan')}</Button>}
         {isOpen && of.doctor !== user.name.toLowerCase() && <Button size={size} onClick={() => step.mutate('take-over')}>{t('followTake')}</Button>}
         {isOpen && <Button size={size} onClick={() => setDialog('end')}>{t('followEnd')}</Button>}
