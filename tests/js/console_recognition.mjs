@@ -109,11 +109,12 @@ async function accept() {
   assert(await button(page, 'Accept').isDisabled(), 'the images come before the decision');
   await captureBoth(page, 'prompt');
 
-  await see(preview(page), 'No consent covers this access');
+  await see(preview(page), "The patient's consent is needed");
+  assert.doesNotMatch(await preview(page).innerText(), /did not release/);
   let read;
   const isRead = new Promise(resolve => (read = resolve));
   await page.route('**/fetches', route => isRead.then(() => route.continue()), { times: 1 });
-  await button(page, 'Continue to open').click();
+  await button(preview(page), "Use the patient's consent instead").click();
   await field(page, "Patient's consent code").fill(code);
   await button(page, 'Submit code and open').click();
   // The report does not wait for the images.

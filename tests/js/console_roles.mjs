@@ -88,7 +88,7 @@ async function doctorWithoutConsent() {
   await search(page, demo.consenting);
   await button(study(page, /测试县人民医院/), 'Open').click();
   await button(page, "Use the patient's consent instead").click();
-  await see(page, 'No consent covers this access');
+  await see(page, "The patient's consent is needed");
   await check(page, 'refusal-en');
   await field(page, "Patient's consent code").fill(demo.code);
   await demo.openViewer(page, button(page, 'Submit code and open'), 'viewer');

@@ -21,6 +21,7 @@ export const GUIDANCE_TEXT = {
   historyModality: ['All modalities', '全部类型'],
   historyRegion: ['All regions', '全部部位'],
   historyFiltered: ['Showing {shown} of {studies} studies', '共 {studies} 项，已筛选出 {shown} 项'],
+  consentNeeded: ["The patient's consent is needed to open this study at {site}", '取得患者同意后，即可调阅{site}的这项检查'],
   noConsent: ['No consent covers this access.', '尚无有效的患者授权。'],
   deniedAt: ['The patient has forbidden access, at {site}.', '患者已在{site}登记禁止调阅。'],
   remedyCode: ["Open it with the patient's code", '凭患者授权码调阅'],

@@ -29,6 +29,7 @@ export const RECOGNITION_TEXT = {
   orderFees: ['Fees and remarks, which need no check: {lines}', '收费项或备注，无需查询：{lines}'],
   offerHasNewer: ['This region was examined again later', '该部位此后又做过检查，互认前请先查看'],
   offerShowNewer: ['See the later study', '查看此后的检查'],
+  offerShowOffered: ['Back to the offered study', '返回可互认的检查'],
   offerNewerUnknown: ['It is not known whether this region was examined again later.', '暂时无法确认该部位此后是否又做过检查，请询问患者。'],
   chooseSuggestion: ['Choose the item that you mean.', '请选择您要开具的项目。'],
   chooseFromCatalogue: ['Choose an item from the list, or place the order without a check.', '请从列表中选择项目，也可直接开单。'],

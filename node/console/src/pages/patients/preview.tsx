@@ -1,6 +1,7 @@
 // The study that is open on the patient's page: its report, with thumbnails beside it.
 import { Button, Spin } from 'antd';
 import { useEffect, useState } from 'react';
+import { problemOf } from '../../api/client';
 import { isIncomplete, useTransferOf } from '../../api/transfers';
 import { ResultTag } from '../../components/assessment';
 import { Notice } from '../../components/feedback';
@@ -10,11 +11,13 @@ import { TransferProgress } from '../../components/transfer';
 import { useText } from '../../i18n';
 import { StudyReports } from '../reports/documents';
 import { useCare } from './care';
+import { EncounterStatement } from './encounter';
 import { NewerStudy, useStudyName } from './newer';
 import { Opening } from './opening';
 import { usePersonText } from './person';
 import type { Preview } from './preview_state';
-import { isConfined, Refusal, RefusalNotice } from './refusal';
+import { isConfined, Refusal, RefusalNotice, useRemedies } from './refusal';
+import { awaitsConsent } from './remedies';
 import { type Study, useTargets } from './studies';
 
 interface Props {
@@ -60,13 +63,25 @@ function NextSteps({ study, preview: { error, isOutdated, isHolderOff, isViewabl
   const target = useTargets()(study);
   const care = useCare();
   const [refused, setRefused] = useState<Error>();
+  const remedies = useRemedies(error, target);
   // An outdated prompt is no refusal: it needs a new check, and none of the dialog's remedies.
   useEffect(() => setRefused(undefined), [isViewable, isOutdated]);
   if (error && (isHolderOff || isConfined(error, care, target))) return <Refusal error={error} source={target} retry={retry} />;
+  const firstStep = error && awaitsConsent(problemOf(error)) && remedies[0];
+
+  function enterCode() {
+    care.relyOnConsent();
+    setRefused(error ?? undefined);
+  }
+
   return (
     <>
       {error && <RefusalNotice error={error} />}
-      {error && <div><Button type="primary" onClick={isOutdated ? retry : () => setRefused(error)}>{t('previewNextSteps')}</Button></div>}
+      {firstStep === 'encounter' ? (
+        <EncounterStatement withNotice onOpened={retry}><Button onClick={enterCode}>{t('withConsent')}</Button></EncounterStatement>
+      ) : error && (
+        <div><Button type="primary" onClick={isOutdated ? retry : () => setRefused(error)}>{t(firstStep === 'code' ? 'remedyCode' : 'previewNextSteps')}</Button></div>
+      )}
       {refused && (
         <Dialog title={`${target.title} · ${target.siteName}`} onClose={() => setRefused(undefined)}>
           <Refusal error={error ?? refused} source={target} retry={retry} />

@@ -80,6 +80,9 @@ export function usePreview(study: Study | undefined, prompts: Schema['Prompt'][]
   const ofReports = useClosure(body.study, reportStamp, attempt);
   const ofImages = useClosure(body.study, images.data === reportStamp ? null : images.data, attempt);
   const closed = ofImages.data ?? ofReports.data;
+  const [seen, setSeen] = useState<Study[]>([]);
+  const wasSeen = (other: Pick<Study, 'site' | 'study_uid'>) => seen.some(shown => isSameStudy(other, shown));
+  if (study && images.isSuccess && !wasSeen(study)) setSeen([...seen, study]);
   const reopen = () => setAttempt(it => it + 1);
   const renew = () => checkAgain(reopen);
   const error = reports.error ?? images.error ?? details.error;
@@ -96,6 +99,8 @@ export function usePreview(study: Study | undefined, prompts: Schema['Prompt'][]
     isHolderOff: isUnreachable(problemOf(error)),
     /** An open prompt warns that this study has a newer one. */
     isNewerTold: prompts.some(prompt => !prompt.decision && !prompt.performed && prompt.candidates.some(offer => offer.newer && isSameStudy(offer, study))),
+    /** The study has been open on this page. */
+    wasSeen,
     isViewable: images.isSuccess && !closed,
     /** The doctor has what a decision needs. */
     isReady: images.isSuccess && !closed && (!!persons.length || details.isSuccess),

@@ -16,7 +16,7 @@ import { useSession } from '../../session/state';
 import { type Care, CareContext, isNotShared, useCare, wouldEncounterHelp } from './care';
 import { EncounterStatement } from './encounter';
 import { LookConfirmation } from './look_confirmation';
-import { causesOf, DENIED_AT, isUnreachable, OPTED_OUT, remediesFor, type Remedy, REVOKED_HERE } from './remedies';
+import { awaitsConsent, causesOf, DENIED_AT, isUnreachable, OPTED_OUT, remediesFor, type Remedy, REVOKED_HERE } from './remedies';
 
 /** Their full sentences ask for a code, where an encounter may do. */
 const SHORTENED = ['grant-ended', 'grant-not-by-patient'];
@@ -50,27 +50,34 @@ export function RefusalNotice({ error }: { error: unknown }) {
   if (own) {
     return <Notice type="warning" title={explain({ code: own, message: '' })} lines={[...new Set(refusal.reasons.slice(1).map(sentence))]} />;
   }
+  const isRoutine = hasRemedies && awaitsConsent(problem);
   const lines = [
     ...(refusal.reasons.some(({ code }) => code) ? [] : [explain(problem)]),
-    ...refusal.reasons.filter(({ code }) => !code || causesOf(problem).includes(code)).map(sentence),
+    ...refusal.reasons.filter(({ code }) => !code || (!isRoutine && causesOf(problem).includes(code))).map(sentence),
     ...(refusal.retry_in_s ? [t('retryIn', { seconds: refusal.retry_in_s })] : []),
   ];
-  // That the patient has not been asked yet is the ordinary first step.
-  const isRoutine = hasRemedies && causesOf(problem).every(cause => cause === 'no-basis');
-  return <Notice type={isRoutine ? 'info' : 'warning'} title={t('refusedBy', { site: refusal.by })} lines={[...new Map(lines.map(it => [english(it), it])).values()]} />;
+  const title = t(isRoutine ? 'consentNeeded' : 'refusedBy', { site: refusal.by });
+  return <Notice type={isRoutine ? 'info' : 'warning'} title={title} lines={[...new Map(lines.map(it => [english(it), it])).values()]} />;
 }
 
 /** The holder's refusal confirms what the history says. */
 export const isConfined = (error: unknown, care: Care, source: Source) =>
   isNotShared(care, source) && causesOf(problemOf(error)).includes('rule-forbids');
 
+export function useRemedies(error: unknown, source: Source) {
+  const care = useCare();
+  const { may, isTreating } = useAbilities();
+  const user = { isTreating, lacksEncounter: wouldEncounterHelp(care, source), mayEnterCode: may('consents'), mayBreakGlass: may('break-glass') };
+  return remediesFor(problemOf(error), { ...user, ...source });
+}
+
 export function Refusal({ error, source, retry }: { error: unknown; source: Source; retry: (purpose: string) => void }) {
-  const [{ t, term }, care, { may, isTreating }] = [useText(), useCare(), useAbilities()];
+  const { t, term } = useText();
+  const care = useCare();
+  const remedies = useRemedies(error, source);
   const problem = problemOf(error);
   // Neither the holder nor emergency access can help with these.
   if (['account.approval_required', 'account.export_refused'].includes(problem.code)) return <Failure error={error} />;
-  const user = { isTreating, lacksEncounter: wouldEncounterHelp(care, source), mayEnterCode: may('consents'), mayBreakGlass: may('break-glass') };
-  const remedies = remediesFor(problem, { ...user, ...source });
   const has = (remedy: Remedy) => remedies.includes(remedy);
   if (isConfined(error, care, source)) {
     return (

@@ -71,6 +71,9 @@ export function causesOf({ code, refusal }: Schema['Problem']): string[] {
   return ruled.length ? ruled : [said.includes(REVOKED_HERE) ? REVOKED_HERE : code];
 }
 
+/** The patient has only not been asked yet, which is the ordinary first step. */
+export const awaitsConsent = (problem: Schema['Problem']) => causesOf(problem).every(cause => cause === 'no-basis');
+
 /** The steps that this user can take, and that overcome every cause. */
 export function remediesFor(problem: Schema['Problem'], it: Situation): Remedy[] {
   const causes = causesOf(problem);

@@ -1,10 +1,10 @@
 // The studies that relate to an order, each with its validity, its quality and the reasons against it.
 import { Alert, Button } from 'antd';
-import type { ReactNode } from 'react';
+import type { MouseEvent, ReactNode } from 'react';
 import { useAbilities } from '../../abilities';
 import { useNames } from '../../api/catalogue';
 import type { Schema } from '../../api/client';
-import { AssessmentTags, outsideItem } from '../../components/assessment';
+import { AssessmentTags, outsideItem, ResultTag } from '../../components/assessment';
 import { formatModalities } from '../../format';
 import { useText } from '../../i18n';
 import type { Preview } from '../patients/preview_state';
@@ -37,19 +37,33 @@ export function Candidates({ candidates, preview, onShow }: Showing & { candidat
   );
 }
 
-/** Warns above an offer if even its newest study, or the one on the screen, is not the newest of the region. */
+const offerOf = (candidates: Candidate[], preview: Preview) => candidates.find(candidate => isSameStudy(candidate, preview.study)) ?? candidates[0];
+
+/** Looking at the newer study is then the main step, ahead of accepting. */
+export function hasUnseenNewer(candidates: Candidate[], preview: Preview) {
+  const newer = offerOf(candidates, preview)?.newer;
+  return !!newer && !preview.wasSeen(newer);
+}
+
+/** Warns above an offer if even its newest study, or the one on the screen, is not the newest of the region. Its button leads there and back. */
 export function NewerThanOffered({ candidates, preview, onShow }: Showing & { candidates: Candidate[] }) {
   const { t } = useText();
   const nameOf = useCandidateName();
   const mayOpen = useAbilities().may('images');
-  const offered = candidates.find(it => isSameStudy(it, preview.study)) ?? candidates[0];
-  const newer = offered?.newer;
-  if (!newer) return offered && !offered.newer_checked ? <p className="muted">{t('offerNewerUnknown')}</p> : null;
-  const show = () => onShow({ ...newer, recognisable: false, reasons: [], explanations: [] });
+  const offered = offerOf(candidates, preview);
+  if (!offered?.newer) return offered && !offered.newer_checked ? <p className="muted">{t('offerNewerUnknown')}</p> : null;
+  const newer = { ...offered.newer, recognisable: false, reasons: [], explanations: [] };
+  const isNewerShown = isSameStudy(newer, preview.study);
+  function turn(event: MouseEvent) {
+    // A double click would lead there and straight back.
+    if (offered && event.detail < 2) onShow(isNewerShown ? offered : newer);
+  }
+  const isMain = isNewerShown || hasUnseenNewer(candidates, preview);
+  const step = <Button type={isMain ? 'primary' : 'default'} onClick={turn}>{t(isNewerShown ? 'offerShowOffered' : 'offerShowNewer')}</Button>;
   const description = (
-    <div className="row spread">
+    <div className="stack tight">
       <strong>{newer.study_date} {nameOf(newer)} · {newer.site_name}</strong>
-      {mayOpen && !isSameStudy(newer, preview.study) && <Button size="small" onClick={show}>{t('offerShowNewer')}</Button>}
+      <div className="row">{mayOpen && step}{newer.assessment?.result === 'fail' && <ResultTag result="fail" />}</div>
     </div>
   );
   return <Alert type="error" showIcon title={t('offerHasNewer')} description={description} />;

@@ -9,7 +9,7 @@ import { Failure, Notice } from '../../components/feedback';
 import { useText } from '../../i18n';
 import { isSameStudy } from '../patients/studies';
 import { PromptAlerts } from './alerts';
-import { Candidates, NewerThanOffered, type Showing } from './candidates';
+import { Candidates, hasUnseenNewer, NewerThanOffered, type Showing } from './candidates';
 import { AcceptDialog, RepeatDialog, useAccept } from './deciding';
 import { OtherMeanings, useMeaning } from './meaning';
 import type { Orders } from './orders';
@@ -67,12 +67,13 @@ function Choices({ prompt, preview, onChange, assumedItem }: Props & { assumedIt
   const accept = useMutation({ mutationFn: (candidate: Schema['Candidate']) => send(candidate), onSuccess: onChange });
   const candidate = preview.isReady ? prompt.candidates.find(it => isSameStudy(it, preview.study)) : undefined;
   const differs = preview.persons.some(it => it.differs);
+  const type = hasUnseenNewer(prompt.candidates, preview) ? 'default' : 'primary';
   const shared = { prompt, onDecided: onChange, onClose: () => setDialog(undefined) };
   const acceptShown = () => (differs ? setDialog('accept') : candidate && accept.mutate(candidate));
   return (
     <>
       <div className="choices">
-        <Button type="primary" size="large" disabled={!candidate} loading={accept.isPending} className="wrapping" onClick={acceptShown}>
+        <Button type={type} size="large" disabled={!candidate} loading={accept.isPending} className="wrapping" onClick={acceptShown}>
           {assumedItem ? t('acceptAs', { item: assumedItem }) : t('acceptStudy')}
         </Button>
         <Button size="large" disabled={accept.isPending} onClick={() => setDialog('repeat')}>{t('repeatExamination')}</Button>
