@@ -44,26 +44,6 @@ async function tourOfConsultation() {
   await driver.check(doctor, 'tour-consultation');
 }
 
-/** Accepting becomes the main button only after a look at the newer study. */
-async function newerStudyComesFirst() {
-  const page = await launch(await driver.openTour(), '开立胸部 CT');
-  const main = region(page, '开单前互认查询').locator('.ant-btn-primary:enabled');
-  async function isOnlyMain(name) {
-    await inFirstScreen(main.and(button(page, name)));
-    assert.equal(await main.count(), 1);
-  }
-  await button(page, '互认').click({ trial: true });
-  await isOnlyMain('查看此后的检查');
-  await driver.check(page, 'newer-unseen');
-  await main.dblclick();
-  await see(region(page, '报告与图像'), '质控不合格');
-  await button(page, '调阅图像').click({ trial: true });
-  await isOnlyMain('返回可互认的检查');
-  await driver.check(page, 'newer-shown');
-  await main.click();
-  await isOnlyMain('互认');
-}
-
 /** The tour still opens once its order is decided, and in the language of the demo's page. */
 async function tourOfRecognitionAgain() {
   const tour = await driver.openTour();
@@ -104,4 +84,4 @@ async function threeClicksToACitation() {
   await see(await driver.open(page.url(), { locale: 'zh-CN' }), '本页已失效');
 }
 
-await driver.run([tourOfRetrieval, newerStudyComesFirst, threeClicksToACitation, tourOfRecognitionAgain, tourOfConsultation]);
+await driver.run([tourOfRetrieval, threeClicksToACitation, tourOfRecognitionAgain, tourOfConsultation]);

@@ -92,6 +92,23 @@ async function ordersWithoutPrompt(page) {
   assert.equal(await button(page, 'Accept').count(), 0);
 }
 
+/** Accepting becomes the main button only after a look at the newer study. A double click does not skip that look. */
+async function lookAtNewerStudy(page) {
+  const main = check(page).locator('.ant-btn-primary:enabled');
+  async function isOnlyMain(name) {
+    await main.and(button(page, name)).waitFor();
+    assert.equal(await main.count(), 1);
+  }
+  await button(page, 'Accept').click({ trial: true });
+  await isOnlyMain('See the later study');
+  await main.dblclick();
+  await see(preview(page), 'Quality failed');
+  await button(page, 'Open images').click({ trial: true });
+  await isOnlyMain('Back to the offered study');
+  await main.click();
+  await isOnlyMain('Accept');
+}
+
 async function accept() {
   const page = await openPatient('doctor', EN);
   await see(banner(page), '测试患者');
@@ -114,7 +131,7 @@ async function accept() {
   let read;
   const isRead = new Promise(resolve => (read = resolve));
   await page.route('**/fetches', route => isRead.then(() => route.continue()), { times: 1 });
-  await button(preview(page), "Use the patient's consent instead").click();
+  await button(preview(page), "Open it with the patient's code").click();
   await field(page, "Patient's consent code").fill(code);
   await button(page, 'Submit code and open').click();
   // The report does not wait for the images.
@@ -122,6 +139,7 @@ async function accept() {
   read();
   await page.waitForFunction(() => document.querySelector('.thumbnails img')?.naturalWidth);
   await captureBoth(page, 'report');
+  await lookAtNewerStudy(page);
 
   await openViewer(page, button(page, 'Open images'), 'prompt-viewer');
   // The patient and the prompt survive a change of tab.
