@@ -4,7 +4,8 @@
 use std::sync::LazyLock;
 
 use super::assertion::{Status, statuses};
-use super::lexicon::{Lexicon, fold};
+use super::lexicon::{Lexicon, fold, pieces};
+use super::outcome::diagnosis_in;
 use super::{categories, critical_findings, is_positive};
 use crate::Day;
 use crate::conclusion::conclusion;
@@ -20,7 +21,7 @@ const CLAUSE_ENDS: [char; 6] = ['。', '；', ';', '\n', '，', ','];
 /// The gravest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Risk {
-    /// It states or suspects a malignancy, a lesion's growth or a critical finding, or gives a RADS category from 4.
+    /// It states or suspects a malignancy, a lesion's growth or an acute condition, or gives a RADS category from 4.
     Serious,
     /// It states another finding, or advises a further examination.
     Abnormal,
@@ -38,6 +39,8 @@ pub struct Gist {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Word {
     Serious,
+    /// Serious only as a diagnosis, because advice names these as precautions.
+    Acute,
     /// Contains a serious word, but is none.
     Harmless,
 }
@@ -52,6 +55,15 @@ static WORDS: LazyLock<Lexicon<Word>> = LazyLock::new(|| {
              metastatic|lymphoma|sarcoma|recurrence|interval growth",
         ),
         (
+            Word::Acute,
+            "急性|气胸|血胸|纵隔气肿|肺水肿|骨折|脱位|挫伤|裂伤|出血|血肿|积血|梗阻|穿孔|破裂|扭转|套叠|嵌顿|游离气体|\
+             栓塞|血栓|动脉瘤|夹层|阑尾炎|胰腺炎|腹膜炎|脓肿|脓胸|异物|异位妊娠|宫外孕|脊髓受压|活动性结核|活动性肺结核|\
+             acute|pneumothorax|hemothorax|haemothorax|fracture|fractures|dislocation|hemorrhage|haemorrhage|bleeding|\
+             hematoma|haematoma|obstruction|perforation|rupture|torsion|volvulus|intussusception|embolism|thrombosis|\
+             aneurysm|dissection|appendicitis|pancreatitis|abscess|foreign body|ectopic pregnancy",
+        ),
+        (Word::Harmless, "骨折已愈合|骨折愈合|骨折后改变|微出血|非急性|非梗阻|healed fracture"),
+        (
             Word::Harmless,
             "癌筛查|癌早筛|癌胚抗原|癌家族史|肿瘤筛查|肿瘤家族史|肿瘤标志物|肿瘤标记物|肿瘤指标|良性肿瘤|良性占位|非肿瘤|\
              占位效应|转移性右下腹|ca125|ca153|ca199|ca19|ca-|cancer screening|mass effect|tumor marker|tumor markers",
@@ -65,8 +77,8 @@ pub fn gist(impression: &str, advice: &str, critical: &[CriticalFinding]) -> Opt
     if impression.is_empty() {
         return None;
     }
-    let serious = serious_clause(impression, critical);
-    let risk = if serious.is_some() || serious_clause(advice, &[]).is_some() {
+    let serious = first_clause(impression, |clause| is_serious(clause, critical) || is_acute(clause));
+    let risk = if serious.is_some() || first_clause(advice, |clause| is_serious(clause, &[])).is_some() {
         Risk::Serious
     } else if is_positive(impression) || advises_examination(impression, advice) {
         Risk::Abnormal
@@ -109,13 +121,22 @@ fn is_serious(sentence: &str, critical: &[CriticalFinding]) -> bool {
         || !critical_findings(&folded, critical).is_empty()
 }
 
-/// The first serious statement, as a part of `text`.
-fn serious_clause<'a>(text: &'a str, critical: &[CriticalFinding]) -> Option<&'a str> {
-    let sentence = text.split_inclusive(SENTENCE_ENDS).find(|sentence| is_serious(sentence, critical))?;
+fn is_acute(sentence: &str) -> bool {
+    let text = fold(sentence);
+    let statuses = statuses(&text);
+    pieces(&text, &[';', ',']).any(|(start, clause)| {
+        let mut words = WORDS.scan(diagnosis_in(clause)).into_iter();
+        words.any(|(range, word)| word == Word::Acute && statuses[start + range.start] == Status::Asserted)
+    })
+}
+
+/// The first statement that matches, as a part of `text`.
+fn first_clause(text: &str, matches: impl Fn(&str) -> bool) -> Option<&str> {
+    let sentence = text.split_inclusive(SENTENCE_ENDS).find(|sentence| matches(sentence))?;
     if length(sentence) <= QUOTE_CHARS_MAX * 2 / 3 {
         return Some(sentence);
     }
-    Some(sentence.split_inclusive(CLAUSE_ENDS).find(|clause| is_serious(clause, critical)).unwrap_or(sentence))
+    Some(sentence.split_inclusive(CLAUSE_ENDS).find(|clause| matches(clause)).unwrap_or(sentence))
 }
 
 fn length(text: &str) -> usize {
@@ -180,6 +201,17 @@ mod tests {
             ("左乳结节，BI-RADS 4A类。", "", Serious),
             ("主动脉夹层。", "", Serious),
             ("Suspicious for malignancy.", "", Serious),
+            ("左侧气胸，肺压缩约30%。", "", Serious),
+            ("右桡骨远端骨折。", "", Serious),
+            ("阑尾增粗，不除外阑尾炎。", "", Serious),
+            ("小肠梗阻，建议外科就诊。", "", Serious),
+            ("Small left pneumothorax.", "", Serious),
+            ("左侧肋骨陈旧性骨折。", "", Abnormal),
+            ("右股骨骨折内固定术后。", "", Abnormal),
+            ("慢性胰腺炎。", "", Abnormal),
+            ("肾囊肿，如有出血请就诊。", "如有急性腹痛请就诊。", Abnormal),
+            ("未见气胸及肋骨骨折。", "", Unmarked),
+            ("胸部CT平扫未见异常。（示例报告）", "", Unmarked),
             ("肺癌术后，未见复发及转移。", "", Abnormal),
             ("右肺结节，恶性可能性小。", "", Abnormal),
             ("右肺结节未见增大。", "", Abnormal),

@@ -18,6 +18,8 @@ static WORDS: LazyLock<Lexicon<Word>> = LazyLock::new(|| {
     Lexicon::new([
         (Word::Normal, "正常|阴性|清晰|通畅|normal|unremarkable|negative|clear|rads 1|rads1|rads:1|tirads 1|tirads1"),
         (Word::Advice, "请|建议|必要时|随诊|随访|定期|结合临床|如有|recommend|suggest|please"),
+        // A remark on the report itself.
+        (Word::Advice, "本报告|此报告|该报告|示例报告|仅供|不作为|不作证明|this report"),
         (
             Word::Lesion,
             "结节|肿块|占位|癌|瘤|囊肿|骨折|积液|结石|出血|血肿|梗死|术后|不正常|不清晰|欠清晰|不通畅|欠通畅|\
@@ -43,9 +45,14 @@ pub fn is_positive(impression: &str) -> bool {
     pieces(&text, &[';', '\n', ',']).any(|(at, clause)| states_finding(clause, &statuses[at..at + clause.len()]))
 }
 
+/// A folded clause up to its first advice.
+pub(super) fn diagnosis_in(clause: &str) -> &str {
+    let advice = WORDS.scan(clause).into_iter().find(|(_, word)| *word == Word::Advice);
+    advice.map_or(clause, |(range, _)| &clause[..range.start])
+}
+
 fn states_finding(clause: &str, statuses: &[Status]) -> bool {
-    let advice = WORDS.scan(clause).into_iter().find(|it| it.1 == Word::Advice);
-    let clause = advice.map_or(clause, |(range, _)| &clause[..range.start]);
+    let clause = diagnosis_in(clause);
     let words = WORDS.scan(clause);
     let has = |wanted: Word| words.iter().any(|it| it.1 == wanted && statuses[it.0.start] != Status::Negated);
     // A single character is an item of a list, as in 心，肺未见异常.
@@ -83,6 +90,7 @@ mod tests {
             ("胸部CT平扫未见明显异常。", false),
             ("胸片：\n1. 心，肺未见异常，请结合临床。", false),
             ("未见骨折；建议复查以除外隐匿性骨折。", false),
+            ("未见异常。（本报告仅供临床参考，不作证明材料）", false),
             ("左乳：BI-RADS 1类。", false),
             ("Normal study. No fracture.", false),
             ("左乳：BI-RADS 4A类。", true),
