@@ -191,7 +191,9 @@ impl Images for NoImages {
         let axial =
             tessera_clinical::quality::Slice { orientation: [1.0, 0.0, 0.0, 0.0, 1.0, 0.0], ..Default::default() };
         let slices = Vec::from_iter((it.series_description == "one slice").then_some(axial));
-        Ok(Some(ImageFacts { doses: Vec::from_iter(stated.map(dose)), slices, ..facts }))
+        // One such as `station CT1` names the scanner.
+        let device = it.series_description.strip_prefix("station ").map_or_else(|| facts.device.clone(), str::to_owned);
+        Ok(Some(ImageFacts { doses: Vec::from_iter(stated.map(dose)), slices, device, ..facts }))
     }
 
     /// A series description such as `aged 006Y` states it.

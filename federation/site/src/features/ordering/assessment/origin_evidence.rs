@@ -24,6 +24,7 @@ const NEARBY_STUDIES_MAX: usize = 5_000;
 /// A study whose images do not state its site's name.
 struct Stranger<'a> {
     study: &'a StudyRecord,
+    device: &'a str,
     day: Day,
     name: InstitutionName,
     /// The name is another member's.
@@ -45,15 +46,16 @@ fn can_show_origin(study: &StudyRecord) -> bool {
 }
 
 impl Assessor {
-    /// `None` if nothing shows that the study is from outside, or if a person has decided on it.
-    pub(super) fn evident_origin(&self, study: &StudyRecord) -> Result<Option<Origin>> {
+    /// `None` if nothing shows that the study is from outside, or if a person has decided on it. `device` is that of
+    /// its inspection.
+    pub(super) fn evident_origin(&self, study: &StudyRecord, device: &str) -> Result<Option<Origin>> {
         if ORIGIN_DECISIONS.contains(&self.store, &study.description.study)? {
             return Ok(None);
         }
         if self.was_uploaded(study)? {
             return Origin::of(study, Basis::Uploaded).map(Some);
         }
-        if can_show_origin(study) && self.has_foreign_source(study)? {
+        if can_show_origin(study) && self.has_foreign_source(study, device)? {
             return Origin::of(study, Basis::Inferred).map(Some);
         }
         Ok(None)
@@ -76,7 +78,7 @@ impl Assessor {
         Ok(false)
     }
 
-    fn has_foreign_source(&self, study: &StudyRecord) -> Result<bool> {
+    fn has_foreign_source(&self, study: &StudyRecord, device: &str) -> Result<bool> {
         let stated = InstitutionName::of(&study.description.institution);
         let name = source_of(study);
         let offset_hours = self.standards.settings()?.value.utc_offset_hours;
@@ -86,7 +88,12 @@ impl Assessor {
         let declared = self.mappings.config.site_or_default(&study.site).legal_name.clone();
         let own_names = [declared, self.ledger.site_name(&site)].map(|own| InstitutionName::of(&own)).to_vec();
         let has_origin = |basis: Basis| -> Result<bool> {
-            Ok(self.origins_named(&site, &name, basis)?.next().transpose()?.is_some())
+            for origin in self.origins_named(&site, &name, basis)? {
+                if !self.is_from_other_scanner(&origin?.study, study, device)? {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
         };
         if (!stated.as_str().is_empty() && own_names.contains(&stated)) || has_origin(Basis::DecidedOwn)? {
             return Ok(false);
@@ -99,7 +106,7 @@ impl Assessor {
         // Another hospital may have the same device model, so only a name carries over from one disc to the next.
         let is_known_elsewhere = annotations::came_from_member(self.catalogue.view(), study)?
             || (stated.is_particular() && (has_origin(Basis::Uploaded)? || has_origin(Basis::DecidedOutside)?));
-        let stranger = Stranger { study, day, name: name.clone(), is_members, own_names, offset_hours };
+        let stranger = Stranger { study, device, day, name: name.clone(), is_members, own_names, offset_hours };
         if self.usage_of(&stranger, is_known_elsewhere, NEAREST_STUDIES)?.is_own_device() {
             return Ok(false);
         }
@@ -146,7 +153,7 @@ impl Assessor {
         if !is_comparable || *uid == study.description.study || catalogue::is_uploaded(other) {
             return Ok(());
         }
-        if source_of(other) != tally.stranger.name {
+        if source_of(other) != tally.stranger.name || self.is_from_other_scanner(uid, study, tally.stranger.device)? {
             tally.add_other(other);
         } else if origins::stored(&self.store, uid)?.is_none_or(|origin| origin.basis == Basis::Inferred) {
             tally.add_namesake(other);

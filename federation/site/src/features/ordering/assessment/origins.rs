@@ -73,7 +73,8 @@ impl Origin {
     }
 }
 
-/// Studies with one source share their origin, unless they were uploaded or a person has decided otherwise.
+/// Studies with one source share their origin, unless they were uploaded, a person has decided otherwise, or they are
+/// from [different scanners](Assessor::is_from_other_scanner).
 pub(super) fn source_of(study: &StudyRecord) -> InstitutionName {
     InstitutionName::of_images(&study.description.institution, &study.description.device_model)
 }
@@ -148,15 +149,32 @@ impl Assessor {
         STUDY_ORIGINS.set(&self.store, batch, uid, origin);
     }
 
+    /// Whether the study `other` is known to be from another scanner than `study`, whose images name no institution.
+    /// Many hospitals have the same model, and `device` tells them apart by the station's name.
+    pub(super) fn is_from_other_scanner(&self, other: &str, study: &StudyRecord, device: &str) -> Result<bool> {
+        if device.is_empty() || InstitutionName::of(&study.description.institution).is_particular() {
+            return Ok(false);
+        }
+        let known = self.get(other)?.map(|assessment| assessment.inspection.device);
+        Ok(known.is_some_and(|known| !known.is_empty() && known != device))
+    }
+
     /// Queues the studies that were taken for outside ones by the source which this own study has too.
-    pub(super) fn revisit_namesakes(&self, batch: &mut Batch, own: &StudyRecord, is_decided: bool) -> Result<()> {
+    pub(super) fn revisit_namesakes(
+        &self,
+        batch: &mut Batch,
+        own: &StudyRecord,
+        device: &str,
+        is_decided: bool,
+    ) -> Result<()> {
         let name = source_of(own);
         let day = Day::parse(&own.description.study_date);
         for namesake in self.origins_named(&own.site.parse()?, &name, Basis::Inferred)?.take(REVISITED_MAX) {
             let namesake = namesake?;
             let days_apart = day.zip(namesake.day).map(|(own, other)| own.since(other).abs());
             let is_near = days_apart.is_some_and(|days| days <= super::origin_evidence::NEARBY_DAYS);
-            if (is_decided || is_near) && namesake.study != own.description.study {
+            let is_affected = (is_decided || is_near) && namesake.study != own.description.study;
+            if is_affected && !self.is_from_other_scanner(&namesake.study, own, device)? {
                 catalogue::mark_changed(batch, &namesake.study);
             }
         }
