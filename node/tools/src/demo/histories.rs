@@ -23,6 +23,12 @@ pub const RECHECKED_NODULE: &[Visit] = &[
     (C, 366, "左肺上叶见一实性结节，直径约 4 mm。", "左肺上叶微小结节。建议12个月后复查胸部CT。"),
     (C, 1, "左肺上叶实性结节，直径约 9 mm，边缘见毛刺。", "左肺上叶结节较前增大（4 mm 增至 9 mm）。建议胸外科就诊。"),
 ];
+const NODULE_AT_THREE_HOSPITALS: &[Visit] = &[
+    (B, 560, "右肺下叶见一实性结节，直径约 4 mm。", "右肺下叶微小结节。"),
+    (A, 190, "右肺下叶实性结节，直径约 5 mm。", "右肺下叶小结节。"),
+    (C, 6, "右肺下叶实性结节，直径约 10 mm，边缘分叶。", "右肺下叶结节较前增大（5 mm 增至 10 mm）。建议胸外科就诊。"),
+];
+const TRAVELLER_SEED: u64 = 7;
 pub const HEALED_PNEUMONIA: &[Visit] = &[
     (C, 700, "左肺下叶见斑片状高密度影。", "左肺下叶炎症。"),
     (B, 640, "左肺下叶斑片影较前明显吸收。", "左肺下叶炎症吸收期。"),
@@ -48,6 +54,12 @@ pub async fn report(federation: &Federation, node: usize, study: String, text: S
     let (title, author) = (Some("CT 诊断报告".into()), Some("测试医师".into()));
     let report = NewReport { study, text: Some(text), file: None, title, author };
     federation.call(node, api::quality::attach_report(report).by("demo-radiologist")).await.map(drop)
+}
+
+/// Prepares the patient of the retrieval tour, and returns their identifier.
+pub async fn leave_traveller(federation: &Federation, root: &Path) -> anyhow::Result<String> {
+    add(federation, root, TRAVELLER_SEED, NODULE_AT_THREE_HOSPITALS).await?;
+    Ok(Patient::at(TRAVELLER_SEED, &federation.members[C]).identifier())
 }
 
 pub async fn add(federation: &Federation, root: &Path, seed: u64, visits: &[Visit]) -> anyhow::Result<()> {

@@ -48,6 +48,7 @@ pub async fn prepare(federation: &mut Federation, root: &Path, mut accounts: Vec
     contract(federation, [B, A], "quality-review").await?;
     functions::switch_on(federation).await?;
     functions::leave_follow_up(federation, root).await?;
+    let traveller = super::histories::leave_traveller(federation, root).await?;
     let undecided = leave_undecided(federation, root).await?;
     let unread = leave_unread(federation, root).await?;
     let [(undecided, undecided_name), (unread, unread_name)] =
@@ -62,7 +63,7 @@ pub async fn prepare(federation: &mut Federation, root: &Path, mut accounts: Vec
     let townships = county::prepare(federation, &at_county(federation, &accounts, "senior").await?).await?;
     let hospitals = accounts.into_iter().map(|it| (federation.members[it.node].name, it));
     let accounts = Vec::from_iter(hospitals.chain(townships));
-    let his = format!("http://{}/", super::his::start(federation, &undecided, &unread).await?);
+    let his = format!("http://{}/", super::his::start(federation, &undecided, &traveller).await?);
     let [film, consent] = super::film::issue_samples(federation, &patient).await?;
     let [patient, undecided, unread] = [&patient, &undecided, &unread].map(|it| it.trim_start_matches("resident:"));
     println!("\nSign-ins:");
