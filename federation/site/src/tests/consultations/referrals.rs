@@ -117,7 +117,8 @@ fn a_result_is_quoted_to_the_sender_and_stays_new_for_the_referrer() {
     let world = Alliance::new();
     let id = world.refer(letter("hospital-b", &[CHEST])).unwrap();
     world.referral_step(B, &id, accept()).unwrap();
-    let (node, referrer) = (&world[CLINIC], world.party(CLINIC));
+    let node = &world[CLINIC];
+    let referrer = world.party(CLINIC);
     let colleague = node.signed_in("colleague", Role::Physician);
     let pending = || [&referrer, &colleague].map(|caller| node.exchange.referrals.pending(caller).unwrap());
     ok(note_referral_read(node, &referrer, &id, None));

@@ -22,7 +22,8 @@ use crate::reporting::{Issued, Signer, Status};
 fn attendees<'a>(case: &'a Case, report: &IssuedReport) -> Vec<&'a Person> {
     let mut attendees: Vec<&Person> = Vec::new();
     for entry in case.entries().take_while(|entry| entry.id != report.id) {
-        let (Event::Meeting(MeetingEvent::Joined(_)), Some(by)) = (&entry.event, &entry.by) else { continue };
+        let Event::Meeting(MeetingEvent::Joined(_)) = &entry.event else { continue };
+        let Some(by) = &entry.by else { continue };
         let is_same = |person: &Person| person.is(&by.site, &by.user);
         if !attendees.iter().any(|person| is_same(person)) {
             let mut recorded = case.state.meeting.attendance.iter().map(|(person, _)| person);
