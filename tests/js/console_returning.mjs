@@ -107,6 +107,8 @@ async function countyReads() {
 async function townshipOpensTheSignedRow() {
   const page = await signIn('doctor');
   await go(page, '检查登记');
+  await see(row(page, '报告已签发'), '重点关注');
+  await see(row(page, '报告已签发'), '右肺上叶结节较前明显增大。');
   await button(row(page, '报告已签发'), '影像与报告').click();
   const preview = await previews(page, today);
   await screenshot(page, shots, 'returning-clicked', { fullPage: true });

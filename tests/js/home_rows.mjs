@@ -65,7 +65,8 @@ export function seesCriticalReportFirst(page, { sign, impression, capture }) {
     await capture('home-held-rows');
     await announcement.click();
     const first = page.locator('.tasks > li:first-child[data-rank=critical]');
-    await inFirstScreen(first.getByText(/^危急值：/), first.getByText(impression), task(page, SERIOUS), task(page, '测试甲'));
+    await inFirstScreen(first.getByText(/^危急值：/), first.getByText(impression), first.getByText(/^检查日期 \d{4}-/));
+    await inFirstScreen(task(page, SERIOUS), task(page, '测试甲'));
     await capture('home-reports');
   });
 }

@@ -64,9 +64,13 @@ pub fn review_advice(site: &Site, caller: &Caller, case: &str, text: &Text) -> R
     site.exchange.consultations.reports.review_advice(caller, case, text)
 }
 
-/// What a case's row says of its report. It may block, as may the next three.
+/// What a case's row says of its report. It may block, as may the next four.
 pub fn case_gist(site: &Site, caller: &Caller, case: &Case) -> Result<Option<RowGist>> {
     site.exchange.consultations.cases.case_gist(caller, case)
+}
+
+pub fn booking_gist(site: &Site, caller: &Caller, studies: &[String]) -> Result<Option<RowGist>> {
+    site.exchange.consultations.cases.booking_gist(caller, studies)
 }
 
 pub fn patient_gist(site: &Site, caller: &Caller, patient: &Identifier) -> Result<Option<StudyGist>> {
@@ -75,7 +79,7 @@ pub fn patient_gist(site: &Site, caller: &Caller, patient: &Identifier) -> Resul
 
 pub fn referral_gist(site: &Site, caller: &Caller, referral: &Referral) -> Result<Option<RowGist>> {
     let report = site.exchange.referrals.gist(caller, referral)?;
-    Ok(report.map(|report| RowGist { report: Some(report), critical: Vec::new() }))
+    Ok(report.map(|report| RowGist { report: Some(report), ..RowGist::default() }))
 }
 
 /// What a follow-up's row says of its two studies. It blocks, and the list has audited the row.

@@ -5,6 +5,7 @@ use utoipa::ToSchema;
 
 use crate::operation::operations;
 use crate::reception::Booking;
+use crate::rows::RowFindings;
 use crate::screening_forms::ScreeningAlert;
 
 operations! {
@@ -23,6 +24,8 @@ pub struct BookingView {
     pub alert: ScreeningAlert,
     /// The order check has not answered yet, so a null `prompt` says nothing.
     pub is_checking: bool,
+    /// Only doctors and nurses get them.
+    pub findings: Option<RowFindings>,
 }
 
 #[derive(Serialize, ToSchema)]

@@ -50,14 +50,16 @@ pub struct RowFindings {
     pub risk: Option<GistRisk>,
     /// The names of the critical findings, acknowledged or not.
     pub critical: Vec<String>,
+    /// YYYYMMDD of a case's examination. Null in other rows.
+    pub study_date: Option<String>,
 }
 
 impl From<RowGist> for RowFindings {
-    fn from(RowGist { report, mut critical }: RowGist) -> Self {
+    fn from(RowGist { report, mut critical, study_date }: RowGist) -> Self {
         critical.sort();
         critical.dedup();
         let (quote, risk) = report.map(|report| (report.quote, report.risk.into())).unzip();
-        Self { quote, risk, critical }
+        Self { quote, risk, critical, study_date }
     }
 }
 
@@ -82,6 +84,8 @@ pub struct ReferralRow {
     #[serde(flatten)]
     pub summary: ReferralSummary,
     pub findings: Option<RowFindings>,
+    /// When the result was returned.
+    pub completed: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]

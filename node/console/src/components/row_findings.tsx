@@ -1,5 +1,6 @@
 // What a list's row says of a report. The risk is judged by the wording, so nothing is ever shown as normal.
 import type { Schema } from '../api/client';
+import { formatDate } from '../format';
 import { useText } from '../i18n';
 import './row_findings.css';
 
@@ -25,8 +26,9 @@ export function RiskTag({ findings }: { findings?: Findings | null }) {
 /** With `hasReport`, a report that is not quoted is said to need opening. */
 export function Quote({ findings, hasReport }: { findings?: Findings | null; hasReport?: boolean }) {
   const { t } = useText();
-  if (findings?.quote) return <span className="row-quote" data-risk={findings.risk}>{findings.quote}</span>;
-  return hasReport && <span className="row-quote muted">{t('rowUnquoted')}</span>;
+  const examined = findings?.study_date && <> <span className="row-date muted small">{t('examinedOn', { date: formatDate(findings.study_date) })}</span></>;
+  if (findings?.quote) return <span className="row-quote" data-risk={findings.risk}>{findings.quote}{examined}</span>;
+  return hasReport && <span className="row-quote muted">{t('rowUnquoted')}{examined}</span>;
 }
 
 /** For a table's cell. */

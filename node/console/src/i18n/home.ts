@@ -23,6 +23,8 @@ export const HOME_TEXT = {
   browseTeaching: ['See the hospitals’ teaching cases and courses', '查看各医院的教学病例与课程'],
   homeShowAll: ['Show the other {count}', '显示其余 {count} 项'],
   homeWaited: ['Waiting for {span}', '已等 {span}'],
+  homeReturned: ['Returned {span} ago', '{span}前回传'],
+  rowReturned: ['Returned on {time}', '回传时间 {time}'],
   homeRequested: ['Requested {span} ago', '{span}前申请'],
   homeMinutes: ['{minutes} min', '{minutes} 分钟'],
   homeDays: ['{days} d {hours} h', '{days} 天 {hours} 小时'],

@@ -6,7 +6,7 @@ use tessera_api::reception::{Booking, Bookings, NewBooking, ReceptionApi, Referr
 use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_site::features::orders::{self as site, Contacts, StatedPatient};
-use tessera_site::internal::{awaits_first_check, order_alerts};
+use tessera_site::internal::{awaits_first_check, booking_gist, order_alerts};
 
 use super::policy::site_named;
 use super::{Operations, parse_field};
@@ -73,8 +73,9 @@ impl Operations {
         for (booking, alert) in bookings.into_iter().zip(alerts) {
             let is_reported = self.site.exchange.consultations.are_reported(&booking.studies)?;
             let is_checking = awaits_first_check(&booking.order);
+            let findings = booking_gist(&self.site, &self.caller(), &booking.studies)?.map(Into::into);
             let booking = Booking { is_reported, ..shown(booking) };
-            views.push(BookingView { booking, alert: self.alert_shown(alert), is_checking });
+            views.push(BookingView { booking, alert: self.alert_shown(alert), is_checking, findings });
         }
         Ok(views)
     }

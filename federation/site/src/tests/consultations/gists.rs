@@ -7,7 +7,7 @@ use super::*;
 use crate::catalogue::retired::Retirement;
 use crate::features::classification::Class;
 use crate::features::consultation::{Alert, List, report_uids};
-use crate::internal::{RowGist, case_gist, note_reports_read, patient_gist};
+use crate::internal::{RowGist, booking_gist, case_gist, note_reports_read, patient_gist};
 use crate::tests::harness::patient;
 
 const CANCER: &str = "右肺上叶结节，考虑肺癌。";
@@ -83,6 +83,9 @@ fn a_row_quotes_only_the_signed_report_that_was_delivered_and_stands() {
         (Role::Service, false),
     ] {
         assert_eq!(alliance.row(CLINIC, &alliance[CLINIC].signed_in("colleague", role), &id).is_some(), may_see);
+        let booked = booking_gist(&alliance[CLINIC], &alliance[CLINIC].signed_in("colleague", role), &[CHEST.into()]);
+        let examined = scan(CHEST, 1, "").study_date;
+        assert_eq!(booked.unwrap().and_then(|row| row.study_date), may_see.then_some(examined), "{role:?}");
         assert_eq!(alliance.todays_quote(role).as_deref(), may_see.then_some(CANCER), "{role:?}");
     }
     assert!(alliance.row(C, &alliance.user("chest").1, &id).is_none(), "an expert hears of no opt-out or new mark");

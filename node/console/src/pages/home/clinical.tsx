@@ -176,9 +176,11 @@ function useReferrals(): Work {
   const tasks = query.data?.waiting.map((it): Task => ({
     id: it.id, rank: referralRank(it), findings: it.findings, hasReport: hasResult(it),
     title: t(!it.outgoing && it.state === 'waiting' ? 'taskReferral' : 'taskReferralNews'),
-    subject: personIn(it), detail: joined(it.wanted, it.outgoing ? it.to_name : it.by.site_name), since: it.sent, sinceText: 'homeRequested',
+    subject: personIn(it), detail: joined(it.wanted, it.outgoing ? it.to_name : it.by.site_name),
+    since: it.completed ?? it.sent, sinceText: it.completed ? 'homeReturned' : 'homeRequested',
     tags: (
       <>
+        {it.state !== 'waiting' && !it.news?.length && <span className="tag plain">{term('referralState', it.state)}</span>}
         {it.urgency !== 'routine' && <span className="tag alarm">{term('urgency', it.urgency)}</span>}
         {it.news?.map((news, index) => <span key={index} className={isPressing(news) ? 'tag alarm' : 'tag plain'}>{term('bookingNews', news.kind)}</span>)}
       </>

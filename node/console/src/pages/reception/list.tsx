@@ -7,6 +7,7 @@ import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { Actions } from '../../components/action_menu';
 import { Loaded } from '../../components/feedback';
 import { Dialog, FormDialog } from '../../components/form';
+import { hadCritical, RowFindings } from '../../components/row_findings';
 import { type Column, DataTable, PAGINATION } from '../../components/table';
 import { useEnabled } from '../../enabled';
 import { formatDate, formatName, formatTime, halfWidth } from '../../format';
@@ -61,7 +62,12 @@ export function BookingList({ query, onAnother, onOpen, onChanged }: Props) {
   const [corrected, setCorrected] = useState<Booking>();
   const [cancelled, setCancelled] = useState<Booking>();
   const matches = (it: Booking) => [wordsOf(it).name, it.form.resident_id, it.patient_id, it.accession].join(' ').toUpperCase().includes(typed);
-  const alarmOf = (row: ListedBooking) => (hasDanger(row.alert) ? `${t('screeningWarnings')} · ${wordsOf(row).name}` : undefined);
+
+  function alarmOf(row: ListedBooking): string | undefined {
+    if (hadCritical(row.findings)) return `${t('criticalFinding')} · ${wordsOf(row).name}`;
+    return hasDanger(row.alert) ? `${t('screeningWarnings')} · ${wordsOf(row).name}` : undefined;
+  }
+
   const columns: Column<ListedBooking>[] = [
     ['patient', ({ form: { patient = '', name = '', sex = '', birth_date = '' } }) => <PatientLabel of={{ patient, person: { name, sex, birth_date } }} />],
     ['bookingPatientPhone', row => row.form.patient_phone],
@@ -75,7 +81,8 @@ export function BookingList({ query, onAnother, onOpen, onChanged }: Props) {
     ['state', row => (
       <>
         {term('orderState', row.state)} {row.prompt && <span className={row.prompt === 'repeated' ? 'tag plain' : 'tag caution'}>{term('bookingPrompt', row.prompt)}</span>}
-        {row.is_reported && <span className="tag good">{t('bookingReported')}</span>}
+        {row.is_reported && <span className="tag own">{t('bookingReported')}</span>}
+        <RowFindings findings={row.findings} />
         {row.has_unmatched_study && <><span className="tag alarm">{t('bookingUnmatched')}</span><p className="small">{t('bookingUnmatchedHelp')}</p></>}
       </>
     )],

@@ -30,7 +30,12 @@ export function Referrals() {
       </>
     )],
     ['referralWanted', row => <>{row.wanted}<p className="muted small">{term('referralKind', row.kind)}</p></>],
-    ['rowResult', row => <RowFindings findings={row.findings} hasReport={hasResult(row)} />],
+    ['rowResult', row => (
+      <>
+        <RowFindings findings={row.findings} hasReport={hasResult(row)} />
+        {row.completed && <p className="muted small">{t('rowReturned', { time: formatMinute(row.completed) })}</p>}
+      </>
+    )],
     ['referralAppointment', row => (row.appointment ? appointmentOf(row.appointment) : row.state === 'waiting' && `${t('referralDate')} ${formatDate(row.date)}`)],
     ['state', row => <Tags of={row} />],
   ];

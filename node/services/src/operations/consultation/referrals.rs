@@ -81,7 +81,8 @@ impl Operations {
         let row = |referral: &Referral| {
             let gist = self.answer(referral_gist(&self.site, &self.caller(), referral))?;
             let summary = self.referral_summary(referral, undelivered.get(&referral.id()));
-            Ok(ReferralRow { summary, findings: gist.map(Into::into) })
+            let completed = referral.newest(State::Completed).map(|entry| rfc3339(entry.at.0));
+            Ok(ReferralRow { summary, findings: gist.map(Into::into), completed })
         };
         referrals.iter().map(row).collect()
     }

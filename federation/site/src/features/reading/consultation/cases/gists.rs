@@ -31,6 +31,8 @@ pub struct RowGist {
     pub report: Option<Gist>,
     /// The names of the critical findings, acknowledged or not.
     pub critical: Vec<String>,
+    /// YYYYMMDD of a case's examination. Other rows name their study themselves.
+    pub study_date: Option<String>,
 }
 
 pub struct StudyGist {
@@ -115,7 +117,19 @@ impl Cases {
             return Ok(None);
         }
         let report = if has_report { self.signed_gist(case)? } else { None };
-        Ok(Some(RowGist { report, critical }))
+        let study_date = Day::parse(&case.state.study().date).map(Day::compact);
+        Ok(Some(RowGist { report, critical, study_date }))
+    }
+
+    /// The gravest among the cases of a registration's studies. It may block.
+    pub(crate) fn booking_gist(&self, caller: &Caller, studies: &[String]) -> Result<Option<RowGist>> {
+        let mut gists = Vec::new();
+        for uid in studies {
+            for case in self.book.with_study(uid)?.iter().filter(|case| case.state.study().uid.as_str() == uid) {
+                gists.extend(self.case_gist(caller, case)?);
+            }
+        }
+        Ok(gists.into_iter().min_by_key(RowGist::order))
     }
 
     /// Tells whether a new report had a critical finding, and whether it is serious. Only such a one costs a read of the
@@ -204,7 +218,7 @@ impl Cases {
             return Ok(None);
         }
         let report = found.into_iter().min_by_key(|report| order(report.as_ref())).flatten();
-        Ok(Some(RowGist { report, critical }))
+        Ok(Some(RowGist { report, critical, study_date: None }))
     }
 
     /// One for each current report of an own study, apart from the `known` ones and from renditions.
