@@ -4,18 +4,19 @@
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { screenshot } from './chromium.mjs';
+import { eventually, screenshot } from './chromium.mjs';
 import { button, closeDialog, dialog, field, go, row, search, see, startDriver, studyMenu } from './console_driver.mjs';
 import { inFirstScreen } from './first_screen.mjs';
 import { startReading, viewed } from './reading_driver.mjs';
 import { fitsScreen, LAPTOP } from './reading_viewer.mjs';
-import { closeViewer, lightImage, shownImages, viewerFrame } from './viewer_driver.mjs';
+import { closeViewer, hold, lightImage, shownImages, viewerFrame } from './viewer_driver.mjs';
 
 assert(process.argv[3], 'usage: node console_returning.mjs SETUP STAGE');
 const { accounts, shots, patient, studies } = JSON.parse(readFileSync(process.argv[2], 'utf8'));
 const { first, county, township, recent, head, today } = studies;
 const driver = await startDriver(shots, [patient]);
 
+const HISTORY = '**/consultations/*/history';
 const NOT_LATEST = '这不是最新的检查';
 
 const signIn = name => driver.signIn(accounts[name], 'zh-CN');
@@ -58,11 +59,16 @@ async function townshipAfterOneYear() {
   await opensReport(page, await studyMenu(listed(page.locator('.timeline'), first), '报告'), first, county);
 }
 
+async function openAgain(page) {
+  await go(page, '阅片任务');
+  await row(page, '胸部CT平扫').getByRole('link').first().click();
+}
+
 /** The comparison stays, and OHIF comes back at the light viewer's slice. */
 async function throughLightViewer(page, frame) {
   await button(page, '快速阅片').click();
   await lightImage(page, 1);
-  await see(page.locator('.case-light'), township.date);
+  await see(page.locator('.case-light'), `检查日期 ${township.date}`);
   const opened = await lightImage(page);
   await field(page, '影像所见').press('F2');
   await page.keyboard.press('ArrowDown');
@@ -74,6 +80,44 @@ async function throughLightViewer(page, frame) {
   await shownImages(frame, ([one, other]) => `${one.instance}/1` === turned && other?.study === township.uid);
 }
 
+/** From left to right, whether each of OHIF's panes can be seen. */
+const seesPanes = (frame, expected) => eventually(async () =>
+  assert.deepEqual(await frame.locator('[data-cy=viewport-pane]').evaluateAll(panes => panes.map(pane => getComputedStyle(pane).opacity === '1')), expected));
+
+/** Today's study does not wait for the history. The proposed prior does, and is never seen if it failed at its own hospital. */
+async function withholdsPrior(page, frame) {
+  await page.route(HISTORY, async route => {
+    const json = await (await route.fetch()).json();
+    json.studies.find(study => study.study_uid === recent.uid).assessment.result = 'fail';
+    await route.fulfill({ json });
+  });
+  const release = await hold(page, HISTORY);
+  await openAgain(page);
+  await showsImages(frame, today, recent);
+  await seesPanes(frame, [true, false]);
+  await screenshot(page, shots, 'returning-withheld');
+  release();
+  await showsImages(frame, today, township);
+  await seesPanes(frame, [true, true]);
+  await page.unroute(HISTORY);
+}
+
+/** The light viewer stays the reader's choice, and withholds the prior too. */
+async function keepsViewer(page, frame) {
+  await button(page, '快速阅片').click();
+  const release = await hold(page, HISTORY);
+  await openAgain(page);
+  await lightImage(page, 1);
+  const [current, prior] = await page.locator('.light .stage').all();
+  await inFirstScreen(current);
+  assert(await prior.isHidden());
+  release();
+  await prior.waitFor();
+  await button(page, '专业阅片').click();
+  await openAgain(page);
+  await showsImages(frame, today, recent);
+}
+
 async function countyReads() {
   const page = await signIn('reader');
   await page.setViewportSize(LAPTOP);
@@ -82,14 +126,16 @@ async function countyReads() {
   await see(bar, '其他检查 5 项');
   for (const prior of [recent, township, county]) await opensReport(page, button(bar, `${prior.date} 报告`), prior, today);
   // The priors are here now, as they are for every case but a reader's first.
-  await go(page, '阅片任务');
-  await row(page, '胸部CT平扫').getByRole('link').first().click();
+  await withholdsPrior(page, frame);
+  await openAgain(page);
   await showsImages(frame, today, recent);
+  await seesPanes(frame, [true, true]);
   await fitsScreen(page);
   await screenshot(page, shots, 'returning-reading');
   await page.keyboard.press('F4');
   await showsImages(frame, today, township);
   await throughLightViewer(page, frame);
+  await keepsViewer(page, frame);
 
   await button(listed(list, head), '调取').waitFor();
   await button(listed(list, first), '调取').click();
@@ -111,6 +157,8 @@ async function townshipOpensTheSignedRow() {
   await see(row(page, '报告已签发'), '右肺上叶结节较前明显增大。');
   await button(row(page, '报告已签发'), '影像与报告').click();
   const preview = await previews(page, today);
+  await see(preview.locator('[data-section=other]'), /^其他信息.*咯血三天/s);
+  assert.equal((await preview.innerText()).match(/报告医师/g).length, 1);
   await screenshot(page, shots, 'returning-clicked', { fullPage: true });
   await button(preview, '调阅图像').click();
   await showsImages(await viewerFrame(page), today);
