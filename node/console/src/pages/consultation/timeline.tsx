@@ -3,9 +3,12 @@ import { Card } from 'antd';
 import type { Schema } from '../../api/client';
 import { type Case, readingStateOf } from '../../api/consultation';
 import { isUid } from '../../components/studies';
-import { formatDate, formatTime } from '../../format';
+import { formatDate, formatMinute, formatTime } from '../../format';
 import { useText } from '../../i18n';
 import { studyOf, usePersonName } from './summary';
+
+/** A call's detail is who was told, and then its time in UTC. */
+const CALL_TIME = /[\d-]+T[\d:.]+Z(?=\)$)/;
 
 export function CaseTimeline({ of }: { of: Case }) {
   const { t, term } = useText();
@@ -22,6 +25,7 @@ export function CaseTimeline({ of }: { of: Case }) {
     const study = of.studies.find(it => it.study_uid === detail);
     const group = kind === 'reported' ? 'reportStatus' : kind === 'declined' ? 'exclusion' : undefined;
     if (kind === 'report-withdrawn') return [t('versionNumber', { version: detail ?? '' })];
+    if (kind === 'phoned') return [detail?.replace(CALL_TIME, time => formatMinute(time))];
     return [
       assignment && !by && nameOf(assignment.expert),
       assignment && kind === 'assigned' && term('duty', assignment.duty),
