@@ -1,7 +1,7 @@
 //! Hosted studies wait in the provider's pool until a reader takes them.
 
 use futures::FutureExt;
-use tessera_clinical::consultation::Duty;
+use tessera_clinical::consultation::{Duty, Urgency};
 use tessera_policy::VisibilityClass;
 
 use super::*;
@@ -63,6 +63,25 @@ fn a_burst_waits_in_the_pool_and_audits_keep_their_capacity() {
     alliance.take("auditor", &ids[7]);
     alliance.read("auditor", &ids[7]);
     assert_eq!(alliance.statuses("doctor", &ids[7]), ["preliminary", "final"]);
+}
+
+#[test]
+fn an_auditor_goes_on_to_an_urgent_case_before_a_routine_audit() {
+    let (alliance, ids) = Alliance::with_pool(3);
+    for id in &ids[..2] {
+        alliance.take("resident", id);
+        alliance.read("resident", id);
+    }
+    alliance.take("auditor", &ids[0]);
+    let (service, caller) = alliance.user("auditor");
+    let study = alliance.seen_by("doctor", &ids[2]).state.study().uid.to_string();
+    alliance.act("doctor", &ids[2], Step::Cancel { reason: "改为加急".into() }).unwrap();
+    let request =
+        NewCase { urgency: Some(Urgency::Urgent), confirms_patient: true, ..new_case(&study, Service::Hosted) };
+    let urgent = alliance.request(request).unwrap();
+    assert_eq!(alliance.pool_of("auditor"), [urgent.as_str(), &ids[1]]);
+    let next = ok(service.next_case(&caller, Some(ids[0].as_str()), &CaseFilter::default(), true));
+    assert_eq!(next.map(|case| case.id().to_string()), Some(urgent));
 }
 
 #[test]

@@ -250,7 +250,8 @@ impl Worklists {
         Ok(cases)
     }
 
-    /// Takes the caller's next case, if there is one. An auditor goes on to audits only, unless asking afresh.
+    /// Takes the caller's next case, if there is one. An auditor goes on to audits and urgent cases only, unless asking
+    /// afresh.
     ///
     /// With `is_ahead` the caller is still reading `after`. The next case is then only reserved, so that its images can
     /// be loaded. It stays in the pool if it is urgent or the caller has no room.
@@ -266,12 +267,13 @@ impl Worklists {
         let own = last.as_ref().and_then(|it| it.assignment_to(caller));
         let (audits, reads_pool) = own.map_or((false, true), |it| (it.offer.duty == Duty::Audit, it.pooling.is_taken));
         let mut cases = self.upcoming(caller, last.as_ref().map(|it| it.id()), filter)?;
-        cases.retain(|it| !audits || it.awaits_audit() || it.held_by(caller).is_some());
+        let may_wait = |case: &Case| self.triage.priority(case).0 == Urgency::Routine;
+        cases.retain(|case| !audits || case.awaits_audit() || case.held_by(caller).is_some() || !may_wait(case));
         cases.truncate(ATTEMPTS_MAX);
         for case in cases {
-            let (id, may_wait) = (case.id(), self.triage.priority(&case).0 == Urgency::Routine);
+            let id = case.id();
             let outcome = match is_ahead {
-                true if reads_pool && may_wait => self.reserve(caller, &id).await,
+                true if reads_pool && may_wait(&case) => self.reserve(caller, &id).await,
                 true => return Ok(Some(case)),
                 false => self.take(caller, &id.to_string()).await,
             };
