@@ -17,6 +17,9 @@ const QUOTE_CHARS_MAX: usize = 60;
 const ELLIPSIS: &str = "…";
 const SENTENCE_ENDS: [char; 4] = ['。', '；', ';', '\n'];
 const CLAUSE_ENDS: [char; 6] = ['。', '；', ';', '\n', '，', ','];
+/// Advice with one of these cannot wait, unless it has a condition.
+const AT_ONCE: [&str; 7] = ["立即", "即刻", "科急诊", "急诊就诊", "急诊手术", "急诊处理", "immediate"];
+const CONDITIONS: [&str; 6] = ["如", "若", "一旦", "必要时", "加重", "if "];
 
 /// The gravest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,6 +54,7 @@ static WORDS: LazyLock<Lexicon<Word>> = LazyLock::new(|| {
             Word::Serious,
             "癌|恶性|恶变|肿瘤|占位|肿块|肿物|转移|复发|肉瘤|淋巴瘤|胶质瘤|骨髓瘤|间皮瘤|母细胞瘤|骨质破坏|高危结节|ca|mt|\
              较前增大|较前明显增大|较前稍增大|较前略增大|较前有所增大|较前片增大|较前进展|较前明显进展|\
+             增至|增大至|增大到|新发结节|新发实性|新增结节|新出现实性|毛刺|\
              cancer|carcinoma|adenocarcinoma|malignant|malignancy|neoplasm|tumor|tumour|mass|metastasis|metastases|\
              metastatic|lymphoma|sarcoma|recurrence|interval growth",
         ),
@@ -58,6 +62,7 @@ static WORDS: LazyLock<Lexicon<Word>> = LazyLock::new(|| {
             Word::Acute,
             "急性|气胸|血胸|纵隔气肿|肺水肿|骨折|脱位|挫伤|裂伤|出血|血肿|积血|梗阻|穿孔|破裂|扭转|套叠|嵌顿|游离气体|\
              栓塞|血栓|动脉瘤|夹层|阑尾炎|胰腺炎|腹膜炎|脓肿|脓胸|异物|异位妊娠|宫外孕|脊髓受压|活动性结核|活动性肺结核|\
+             重症|大片实变|重度积水|重度肾积水|大量积液|大量心包积液|大量腹水|大量腹腔积液|大面积脑梗|心力衰竭|心衰|\
              acute|pneumothorax|hemothorax|haemothorax|fracture|fractures|dislocation|hemorrhage|haemorrhage|bleeding|\
              hematoma|haematoma|obstruction|perforation|rupture|torsion|volvulus|intussusception|embolism|thrombosis|\
              aneurysm|dissection|appendicitis|pancreatitis|abscess|foreign body|ectopic pregnancy",
@@ -78,7 +83,8 @@ pub fn gist(impression: &str, advice: &str, critical: &[CriticalFinding]) -> Opt
         return None;
     }
     let serious = first_clause(impression, |clause| is_serious(clause, critical) || is_acute(clause));
-    let risk = if serious.is_some() || first_clause(advice, |clause| is_serious(clause, &[])).is_some() {
+    let serious_advice = first_clause(advice, |clause| is_serious(clause, &[]) || cannot_wait(clause));
+    let risk = if serious.is_some() || serious_advice.is_some() {
         Risk::Serious
     } else if is_positive(impression) || advises_examination(impression, advice) {
         Risk::Abnormal
@@ -119,6 +125,11 @@ fn is_serious(sentence: &str, critical: &[CriticalFinding]) -> bool {
     words.any(|(range, word)| word == Word::Serious && statuses[range.start] == Status::Asserted)
         || categories::stated(&folded).iter().any(|(_, category)| category.contains(['4', '5', '6', 'M']))
         || !critical_findings(&folded, critical).is_empty()
+}
+
+fn cannot_wait(advice: &str) -> bool {
+    let text = fold(advice);
+    AT_ONCE.iter().any(|word| text.contains(word)) && !CONDITIONS.iter().any(|word| text.contains(word))
 }
 
 fn is_acute(sentence: &str) -> bool {
@@ -206,6 +217,12 @@ mod tests {
             ("阑尾增粗，不除外阑尾炎。", "", Serious),
             ("小肠梗阻，建议外科就诊。", "", Serious),
             ("Small left pneumothorax.", "", Serious),
+            ("右肺上叶结节，由6mm增至11mm。", "", Serious),
+            ("右肺新发实性结节，直径15mm。", "", Serious),
+            ("两肺大片实变，考虑重症肺炎。", "", Serious),
+            ("左输尿管下段结石。", "请到泌尿外科急诊。", Serious),
+            ("左输尿管下段结石。", "如有发热，立即就诊。", Abnormal),
+            ("右肺结节，无毛刺，未见新发结节。", "", Abnormal),
             ("左侧肋骨陈旧性骨折。", "", Abnormal),
             ("右股骨骨折内固定术后。", "", Abnormal),
             ("慢性胰腺炎。", "", Abnormal),
