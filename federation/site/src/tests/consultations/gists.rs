@@ -7,6 +7,7 @@ use super::*;
 use crate::catalogue::retired::Retirement;
 use crate::features::classification::Class;
 use crate::features::consultation::{Alert, List, report_uids};
+use crate::features::identity::{IdentityAction, IdentityDecision};
 use crate::internal::{RowGist, booking_gist, case_gist, note_reports_read, patient_gist};
 use crate::tests::harness::patient;
 
@@ -145,6 +146,39 @@ fn a_patients_row_quotes_a_filed_report_of_this_site_alone() {
     alliance.executor.advance(15 * crate::DAY_MS);
     alliance.commit();
     assert_eq!(alliance.todays_quote(Role::Physician), None);
+}
+
+#[test]
+fn a_moved_studys_finding_and_kept_report_are_on_the_row_of_its_present_patient() {
+    let alliance = Alliance::new();
+    let id = alliance.reported(CHEST, CANCER);
+    alliance.act("chest", &id, Step::Critical { code: String::new(), text: "气胸".into() }).unwrap();
+    let (series, filed) = report_uids(id.parse().unwrap(), 1);
+    let node = &alliance[CLINIC];
+    node.store_quiet(Description {
+        sop_class: "1.2.840.10008.5.1.4.1.1.88.11".into(),
+        sop_instance: filed.clone(),
+        series,
+        modality: "SR".into(),
+        device_model: format!("诊断意见：{CANCER}"),
+        ..scan(CHEST, 1, "胸部CT平扫")
+    });
+    let row_of = |number: u32| {
+        let row = patient_gist(node, &alliance.user("doctor").1, &patient(number)).unwrap()?.gist;
+        Some((row.critical.len(), row.report?.quote))
+    };
+    for (owner, other) in [(2, 1), (1, 2)] {
+        let action = IdentityAction::Move {
+            study: CHEST.into(),
+            patient_id: owner.to_string(),
+            issuer: None,
+            attributes: Default::default(),
+        };
+        let decision = IdentityDecision { action, reason: "选错".into() };
+        ok(node.identity.review.decide_keeping(&node.caller(), decision, Some(vec![filed.clone()]), Arc::new(drop)));
+        alliance.pass(1);
+        assert_eq!([row_of(owner), row_of(other)], [Some((1, CANCER.to_owned())), None], "moved to {owner}");
+    }
 }
 
 #[test]

@@ -207,6 +207,11 @@ impl Cases {
         let mut found = Vec::new();
         let mut of_cases = Vec::new();
         for case in self.book.with_study(uid)?.iter().filter(|case| case.state.study().uid.as_str() == uid) {
+            // A move ends the case for good, but its findings and its kept reports stay with the study.
+            if case.is_requested_by(caller) && self.study_of(case)?.is_none() && !self.has_sensitive_study(case)? {
+                critical.extend(case.state.critical.iter().map(|finding| finding.name.clone()));
+                continue;
+            }
             let versions = case.state.reports.iter().filter_map(|report| report.version);
             of_cases.extend(versions.map(|version| report_uids(case.id(), version).1));
             let Some(row) = self.case_gist(caller, case)? else { continue };
