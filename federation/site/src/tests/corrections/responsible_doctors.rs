@@ -203,4 +203,13 @@ fn each_finding_in_a_case_is_listed_until_the_doctor_opens_or_acknowledges_it() 
     assert_eq!(scene.unopened_by(&doctor), 1);
     acknowledge(&doctor);
     assert_eq!(scene.unopened_by(&doctor), 0);
+
+    let next_doctor = scene.staff("zhao", "赵六", Role::Physician);
+    scene.order_by("Z", "zhao", "");
+    scene.move_away(ORDERED);
+    scene.settle_cases();
+    scene[A].exchange.consultations.revalidate(&id).unwrap();
+    assert_eq!([&doctor, &next_doctor].map(|user| scene.unopened_by(user)), [1, 1], "the study has moved");
+    scene.opens_finding(&doctor, &id, 2);
+    assert_eq!(scene.unopened_by(&doctor), 0);
 }

@@ -70,13 +70,21 @@ impl Recipients {
     /// Puts a new revision on the lists. A failure to find the doctor must not hold up the alarm.
     pub fn address(&mut self, revision: u64, now: UnixMillis, find: impl FnOnce() -> Result<Option<Doctor>>) {
         if revision > self.revision {
-            self.revision = revision;
-            self.rang = now;
-            self.all.iter_mut().for_each(|one| one.opened = None);
+            self.list_again(revision, now);
         } else if !self.all.is_empty() {
             return;
         }
-        match find() {
+        self.add_found(find());
+    }
+
+    fn list_again(&mut self, revision: u64, now: UnixMillis) {
+        self.revision = revision;
+        self.rang = now;
+        self.all.iter_mut().for_each(|one| one.opened = None);
+    }
+
+    fn add_found(&mut self, found: Result<Option<Doctor>>) {
+        match found {
             Ok(Some(doctor)) => self.add(doctor),
             Ok(None) => {}
             Err(error) => tracing::warn!(%error, "failed to find the doctor who is responsible for a critical finding"),
@@ -141,6 +149,22 @@ impl CaseWriter {
         if let Some(by) = &entry.by {
             recipients.open(&by.site, &by.user, entry.at);
         }
+        FINDING_RECIPIENTS.put(&self.store, batch, &id, &recipients);
+        Ok(())
+    }
+
+    /// Tells the doctors so far, and that of the present patient, that an own case's study has moved or is back.
+    pub(crate) fn readdress_findings(&self, batch: &mut Batch, id: ConsultationId, state: &CaseState) -> Result<()> {
+        if state.critical.is_empty() {
+            return Ok(());
+        }
+        let stored = FINDING_RECIPIENTS.get(&self.store, &id)?;
+        let mut recipients = stored.unwrap_or_else(|| Recipients::new(id, state.owner()));
+        if recipients.all.is_empty() {
+            recipients.add_found(self.doctors.of_case(state));
+        }
+        recipients.list_again(state.critical.len() as u64, self.clock.now());
+        recipients.add_found(self.doctors.of_study(state.owner(), state.study().uid.as_str()));
         FINDING_RECIPIENTS.put(&self.store, batch, &id, &recipients);
         Ok(())
     }

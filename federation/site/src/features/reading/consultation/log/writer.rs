@@ -230,7 +230,11 @@ impl CaseWriter {
         }
         let new_entries = new.iter().map(|(entry, _)| entry);
         if record.is_own {
-            self.address_findings(&mut batch, record.id, &state, new_entries)?;
+            if before.as_ref().is_some_and(|before| before.state.is_moved != state.is_moved) {
+                self.readdress_findings(&mut batch, record.id, &state)?;
+            } else {
+                self.address_findings(&mut batch, record.id, &state, new_entries)?;
+            }
         }
         let case = Arc::new(Case { state, record });
         let listed = before.as_ref().map(|it| worklists::keys(&self.config, it)).unwrap_or_default();
