@@ -6,19 +6,19 @@ import { inFirstScreen } from './first_screen.mjs';
 
 const WAITING = '**/consultations/waiting';
 const SERIOUS = '右肺上叶结节，考虑肺癌。';
-/** The oldest first, so that time alone would put the serious one last. One is not quoted. */
+/** The oldest first, so that time alone would put the serious and urgent one last. One is not quoted. */
 const REPORTS = [
   ['测试甲', { quote: '肝内未见占位。', risk: 'unmarked' }],
   ['测试乙', undefined],
-  ['测试丙', { quote: '脂肪肝。', risk: 'abnormal' }],
-  ['测试丁', { quote: SERIOUS, risk: 'serious' }],
+  ['测试丙', { quote: '肋骨骨折。', risk: 'serious' }],
+  ['测试丁', { quote: SERIOUS, risk: 'serious' }, 'urgent'],
 ];
 
-function summaryOf(name, number) {
+function summaryOf(name, number, urgency = 'routine') {
   const requested = new Date(Date.now() - (10 - number) * 3_600_000).toISOString();
   const person = { site: 'elsewhere', site_name: '测试县医院', user: 'expert', name: '测试专家' };
   return {
-    id: `generated-${number}`, state: 'reported', service: 'hosted', urgency: 'routine', specialty: 'chest', requester: person, expert: person,
+    id: `generated-${number}`, state: 'reported', service: 'hosted', urgency, specialty: 'chest', requester: person, expert: person,
     patient_name: name, patient_id: `T${number}`, sex: 'M', birth_date: '', modality: 'CT', description: '胸部CT平扫', requested, due: requested,
     overdue: false, alerts: ['report'],
   };
@@ -26,8 +26,8 @@ function summaryOf(name, number) {
 
 async function addReports(route) {
   const json = await (await route.fetch()).json();
-  for (const [number, [name, findings]] of REPORTS.entries()) {
-    const summary = summaryOf(name, number);
+  for (const [number, [name, findings, urgency]] of REPORTS.entries()) {
+    const summary = summaryOf(name, number, urgency);
     json.own.push(summary);
     if (findings) json.findings = { ...json.findings, [summary.id]: { ...findings, critical: [] } };
   }

@@ -52,6 +52,7 @@ function useCaseTask() {
     const isReport = !duty && hasReport(it);
     return {
       id: it.id, caseId: it.id, rank, findings, hasReport: isReport,
+      isAnswered: rank === 'critical' && !isRinging(it), isExpedited: it.urgency !== 'routine',
       title: step || (first ? term('caseAlert', first) : t('consultation')),
       subject: moveOf(it) || patientIn(it),
       detail: joined(studyOf(it), duty ? it.requester.site_name : it.expert?.site_name),

@@ -20,6 +20,10 @@ export type Rank = (typeof RANKS)[number];
 export interface Task {
   id: string;
   rank: Rank;
+  /** Its critical finding has been acknowledged. */
+  isAnswered?: boolean;
+  /** It was requested as urgent. */
+  isExpedited?: boolean;
   /** What to do. */
   title: string;
   /** The patient, or whatever else it is about. */
@@ -80,9 +84,12 @@ export const hasMore = (page?: { next?: string | null; truncated: boolean }) => 
 export const joined = (...parts: (string | null | undefined)[]) => parts.filter(Boolean).join(' · ');
 export const patientIn = (it: { patient_name: string; patient_id: string }) => joined(formatName(it.patient_name), it.patient_id);
 
-/** Within a rank, the gravest findings come first, then the earliest deadline, and then the longest wait. */
+/** Within a rank: what is unanswered, the gravest findings, urgent requests, the earliest deadline, and then the longest wait. */
 export function byUrgency(one: Task, other: Task) {
   const time = (at?: string | null) => (at ? Date.parse(at) : Number.MAX_SAFE_INTEGER);
-  return RANKS.indexOf(one.rank) - RANKS.indexOf(other.rank) || byGravity(one.findings, other.findings)
+  return RANKS.indexOf(one.rank) - RANKS.indexOf(other.rank)
+    || Number(!!one.isAnswered) - Number(!!other.isAnswered)
+    || byGravity(one.findings, other.findings)
+    || Number(!!other.isExpedited) - Number(!!one.isExpedited)
     || time(one.due) - time(other.due) || time(one.since) - time(other.since);
 }

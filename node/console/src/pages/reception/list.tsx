@@ -7,7 +7,7 @@ import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { Actions } from '../../components/action_menu';
 import { Loaded } from '../../components/feedback';
 import { Dialog, FormDialog } from '../../components/form';
-import { hadCritical, RowFindings } from '../../components/row_findings';
+import { hadCritical, isSerious, RowFindings } from '../../components/row_findings';
 import { type Column, DataTable, PAGINATION } from '../../components/table';
 import { useEnabled } from '../../enabled';
 import { formatDate, formatName, formatTime, halfWidth } from '../../format';
@@ -43,8 +43,12 @@ export function useBookings(awaited?: string) {
   });
 }
 
-/** Examinations that may harm their patients come first. */
-const byDanger = (one: ListedBooking, other: ListedBooking) => Number(hasDanger(other.alert)) - Number(hasDanger(one.alert));
+/** Examinations that may harm their patients come first, then the others that wait, and then grave results. */
+function placeOf({ alert, state, findings }: ListedBooking): number {
+  return [hasDanger(alert), state === 'scheduled', hadCritical(findings), isSerious(findings), true].indexOf(true);
+}
+
+const byRisk = (one: ListedBooking, other: ListedBooking) => placeOf(one) - placeOf(other);
 
 interface Props {
   query: UseQueryResult<BookingRows>;
@@ -105,7 +109,7 @@ export function BookingList({ query, onAnother, onOpen, onChanged }: Props) {
         <div><Input allowClear aria-label={t('bookingFilter')} placeholder={t('bookingFilter')} onChange={event => setTyped(halfWidth(event.target.value).toUpperCase())} /></div>
       </div>
       <Loaded query={query}>
-        {({ items }) => <DataTable rows={items.filter(matches).sort(byDanger)} keyOf={row => row.accession} columns={columns} alarmOf={alarmOf} pagination={PAGINATION} />}
+        {({ items }) => <DataTable rows={items.filter(matches).sort(byRisk)} keyOf={row => row.accession} columns={columns} alarmOf={alarmOf} pagination={PAGINATION} />}
       </Loaded>
       {query.data?.truncated && <p className="muted">{t('bookingMore')}</p>}
       {corrected && <Correction of={corrected} onSaved={onChanged} onClose={() => setCorrected(undefined)} />}
