@@ -4,9 +4,10 @@ import { Button } from 'antd';
 import { useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
 import { type Case, caseKey, type Study } from '../../api/consultation';
+import { AssessmentTags } from '../../components/assessment';
 import { isConcealed } from '../../components/classification';
 import { Failure, Notice } from '../../components/feedback';
-import { formatDate } from '../../format';
+import { DOCUMENTS, formatDate } from '../../format';
 import { useText } from '../../i18n';
 import { NewerStudy, useStudyName } from '../patients/newer';
 import { RefusalNotice } from '../patients/refusal';
@@ -24,10 +25,21 @@ interface Props {
 
 const showList = () => document.getElementById(STUDY_LIST)?.scrollIntoView({ block: 'start' });
 
+/** A study like the case's own that is newer than every prior on offer, and was passed over for its quality. */
+function passedOver(of: Case, { studies, others, relevant }: CaseHistory): Schema['HistoryStudy'] | undefined {
+  const main = studies.find(study => study.study_uid === of.studies[0]!.study_uid);
+  if (!main) return undefined;
+  const isAlike = (study: Schema['HistoryStudy']) =>
+    study.body_region === main.body_region && study.modalities.some(modality => !DOCUMENTS.includes(modality) && main.modalities.includes(modality));
+  const isNewest = (study: Schema['HistoryStudy']) => relevant.every(prior => formatDate(prior.study_date) < formatDate(study.study_date));
+  return others.find(study => qualityOf(study.assessment) === 'failed' && isAlike(study) && isNewest(study));
+}
+
 /** The reports of the most relevant priors, and the number of other studies. */
 export function PriorBar({ of, history }: Props) {
   const { t } = useText();
   const count = history.others.length + of.studies.filter(it => it.prior && !it.withdrawn).length;
+  const poor = passedOver(of, history);
   function prior(it: Study) {
     const words = { date: formatDate(it.study_date) };
     const assessment = history.assessmentOf(it.study_uid);
@@ -43,6 +55,7 @@ export function PriorBar({ of, history }: Props) {
         {t(history.isLoading ? 'otherStudiesLoading' : count || !history.isComplete ? 'otherStudyCount' : 'noOtherStudies', { count })}
       </Button>
       {!history.isLoading && !history.isComplete && <span className="tag caution">{t('otherStudiesPartial')}</span>}
+      {poor && <Button size="small" onClick={showList}>{formatDate(poor.study_date) + t('priorPoor')}</Button>}
       {history.relevant.map(prior)}
     </section>
   );
@@ -101,6 +114,7 @@ export function OtherStudy({ of, study }: { of: Case; study: Schema['HistoryStud
     <li className="row spread">
       <div className="grow">
         <strong>{path.study ? `${formatDate(study.study_date)} ${nameOf(study)}` : t('restrictedStudy')}</strong>
+        {qualityOf(study.assessment) === 'failed' && <> <AssessmentTags assessment={study.assessment} /></>}
         <p className="muted">{[study.site_name, reason && t(reason)].filter(Boolean).join(' · ')}</p>
         <Failure error={ask.error} />
       </div>
