@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { button, dialog, field, fieldError, go, handle, menuCount, row, see, startDriver, submit, tab, task } from './console_driver.mjs';
+import { button, dialog, field, fieldError, go, handle, menuCount, row, search, see, startDriver, submit, tab, task } from './console_driver.mjs';
 import { inFirstScreen } from './first_screen.mjs';
 
 const [setupFile, shots] = process.argv.slice(2);
@@ -114,6 +114,12 @@ async function readResult(page) {
   assert.doesNotMatch(await row(page, '陈旧性结节。').innerText(), /待处理/);
 }
 
+async function offersReferralBesideReport(page) {
+  await go(page, '我的待办');
+  await search(page, patient);
+  await inFirstScreen(button(page.locator('.patient-panel'), '发起转诊'));
+}
+
 async function referral() {
   const township = await signIn('doctor', 'zh-CN');
   await refer(township);
@@ -126,6 +132,7 @@ async function referral() {
   await see(township, `${NEXT_WEEK} 09:30`);
   await driver.captureBoth(township, 'referral');
   await readResult(township);
+  await offersReferralBesideReport(township);
   const regulator = await signIn('regulator', 'en-GB');
   await go(regulator, 'Indicators');
   await tab(regulator, 'Referrals');

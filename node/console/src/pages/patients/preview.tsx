@@ -8,7 +8,9 @@ import { Notice } from '../../components/feedback';
 import { Dialog } from '../../components/form';
 import { ExaminationLine } from '../../components/report';
 import { TransferProgress } from '../../components/transfer';
+import { useEnabled } from '../../enabled';
 import { useText } from '../../i18n';
+import { Refer } from '../referrals/request';
 import { StudyReports } from '../reports/documents';
 import { useCare } from './care';
 import { EncounterStatement } from './encounter';
@@ -26,16 +28,20 @@ interface Props {
 }
 
 export function StudyPreview({ study, preview, onShow }: Props & { onShow: (other: Study) => void }) {
-  const { studies } = useCare();
+  const { studies, patient, isLaunch } = useCare();
+  const mayRefer = useEnabled()('referrals') && !isLaunch;
   const { t, term } = useText();
   const { inFull } = usePersonText();
   const name = useStudyName()(study);
   const { reports, closed, error, persons } = preview;
   return (
     <section className="patient-panel stack tight" aria-label={t('previewedStudy')}>
-      <div>
-        <div className="row"><h2>{name}</h2>{study.assessment?.result === 'fail' && <ResultTag result="fail" />}</div>
-        <ExaminationLine of={{ date: study.study_date, hospital: study.site_name }}><span className="muted">{persons.slice(0, 1).map(inFull)}</span></ExaminationLine>
+      <div className="row spread">
+        <div className="grow">
+          <div className="row"><h2>{name}</h2>{study.assessment?.result === 'fail' && <ResultTag result="fail" />}</div>
+          <ExaminationLine of={{ date: study.study_date, hospital: study.site_name }}><span className="muted">{persons.slice(0, 1).map(inFull)}</span></ExaminationLine>
+        </div>
+        {mayRefer && <Refer subject={{ patient }} />}
       </div>
       {!preview.isNewerTold && <NewerStudy uid={study.study_uid} history={studies} onShow={onShow} />}
       {study.identity_in_doubt && <Notice type="warning" title={t('studyInDoubt')} />}
