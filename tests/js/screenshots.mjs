@@ -55,8 +55,6 @@ async function requestReading() {
 
 async function reader() {
   const page = await driver.enter('hospital-a/resident');
-  for (const text of ['待接诊', '测试患者东', '测试患者西']) await task(page, text).waitFor();
-  await picture(page, 'home-zh');
   await handle(page, '待接诊');
   await button(page, '接诊').click();
   await nextImage(page);
@@ -65,15 +63,11 @@ async function reader() {
   await picture(page, 'reader-zh');
 }
 
-async function department() {
-  const page = await driver.enter('hospital-a/senior');
-  await go(page, '科室概况');
-  await row(page, '尚未领取').waitFor();
-  await picture(page, 'department-zh');
-}
-
-async function roles() {
-  for (const [locale, name] of [['zh-CN', 'demo-zh'], ['en-GB', 'demo']]) await picture(await driver.openTour({ ...DESKTOP, locale }), name);
+async function township() {
+  const page = await driver.enter('east-town/east.doctor');
+  await task(page, '考虑肺癌').waitFor();
+  await page.locator('.home-panel[aria-busy=false]').waitFor();
+  await picture(page, 'home-zh');
 }
 
 async function desk() {
@@ -104,5 +98,5 @@ async function regulator() {
   execFileSync('pdftoppm', ['-png', '-singlefile', '-scale-to', '1200', `${report}.pdf`, report]);
 }
 
-await driver.run([roles, regulator, doctor, requestReading, reader, department, desk]);
+await driver.run([regulator, township, doctor, requestReading, reader, desk]);
 demo.kill();
