@@ -388,6 +388,12 @@ impl Truth {
         self.charts.values().flat_map(|chart| &chart.orders)
     }
 
+    /// The doctor for whom its report stays new until they have seen it themselves.
+    pub fn ordering_doctor(&self, exam: &Exam) -> Option<Doctor> {
+        let orders = &self.charts.get(&exam.person)?.orders;
+        orders.iter().find(|order| order.exam == *exam).map(|order| order.doctor)
+    }
+
     pub fn has_opted_out(&self, person: Person) -> bool {
         self.charts.get(&person).is_some_and(|chart| chart.has_opted_out)
     }

@@ -42,7 +42,7 @@ impl Event for Reading {
         truth.chart(self.exam.person).add_report(self.exam, 2).finding = Some(self.finding);
     }
 
-    fn perform(&self, driver: &Driver, _: &Truth) -> Attempt {
+    fn perform(&self, driver: &Driver, truth: &Truth) -> Attempt {
         let (id, reader) = (case_of(driver, &self.exam)?, driver.user(reader(self.exam.site)));
         let case = format!("/consultations/{id}");
         // After a failure, the reader looks whether the step was taken before repeating it.
@@ -74,7 +74,7 @@ impl Event for Reading {
         step("reports", report, |case| case["reports"][0].is_object())?;
         lock(&driver.journal.turnaround).on_report(&self.exam, submitted);
         if self.finding.is_seen_at(self.exam.site) {
-            let doctor = driver.user(Doctor::first(self.exam.site));
+            let doctor = driver.user(truth.ordering_doctor(&self.exam).unwrap_or(Doctor::first(self.exam.site)));
             driver.retry(|| doctor.post(&format!("{case}/actions"), &json!({"action": "seen"})))?;
         }
         Ok(())

@@ -31,12 +31,14 @@ fn listed_findings(page: &Value) -> Vec<String> {
     list(&page["own"]).iter().filter(|it| is_critical(it)).map(|it| format!("critical: {}", listed_case(it))).collect()
 }
 
-/// A site's first doctor requests its readings, and colleagues see only their number. The late report may become overdue
-/// at any moment, so it is left out, and so is a number that may include it.
+/// A site's first doctor requests its readings. Colleagues see those that they ordered, and only the number of the rest.
+/// The late report may become overdue at any moment, so it is left out, and so is a number that may include it.
 fn doctors_home(truth: &Truth, doctor: Doctor) -> Question {
     let (site, is_requester) = (doctor.site, doctor == Doctor::first(doctor.site));
     let unseen = cases_of(truth, site).filter(|study| study.finding.is_some_and(|it| !it.is_seen_at(site)));
-    let unseen = Vec::from_iter(unseen.map(|study| true_case(&study.exam)));
+    let unseen = Vec::from_iter(unseen.map(|study| &study.exam));
+    let due = unseen.iter().copied().filter(|exam| is_requester || truth.ordering_doctor(exam) == Some(doctor));
+    let due = Vec::from_iter(due.map(true_case));
     let late = truth.late_report.filter(|exam| exam.site == site).as_ref().map(true_case);
     let (is_counted, mut expected) = (is_requester || late.is_none(), true_findings(truth, site));
     expected.extend(is_counted.then(|| format!("{} cases", unseen.len())));
@@ -45,7 +47,7 @@ fn doctors_home(truth: &Truth, doctor: Doctor) -> Question {
         let own = list(&page["own"]).iter().filter(|case| Some(listed_case(case)) != late);
         let (mut facts, cases) = (listed_findings(&page), own.clone().count() as u64 + count(&page["more_requested"]));
         facts.extend(is_counted.then(|| format!("{cases} cases")));
-        let is_due = |case: &Value| is_critical(case) || (is_requester && unseen.contains(&listed_case(case)));
+        let is_due = |case: &Value| is_critical(case) || due.contains(&listed_case(case));
         facts.extend(own.filter(|case| !is_due(case)).chain(list(&page["pooled"])).map(listed_case));
         Ok(facts)
     })
