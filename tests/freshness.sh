@@ -37,7 +37,7 @@ describe() {
 
 # Makes cargo recompile those of our artifacts that have a bookkeeping file that matches a find expression.
 discard() {
-    (cd "$target" && find . \( -name deps -o -name incremental -o -name doc \) -prune -o -path '*/tessera-*' -type f "$@" \
+    (cd "$target" && find . \( -name out -o -name incremental -o -name doc \) -prune -o -path '*/tessera-*' -type f "$@" \
         -printf '%h\0' | sort -zu | xargs -0 rm -rf)
 }
 

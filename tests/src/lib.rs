@@ -32,6 +32,9 @@ mod socket;
 mod wait;
 mod web;
 
+// Only for its features; see Cargo.toml.
+use url as _;
+
 pub use browser::{Browser, Visit};
 pub use calendar::{compact_days_ago, days_ago, days_ahead};
 pub use cases::{Case, run_cases};
@@ -53,7 +56,7 @@ pub use node::{Node, Ports, Role, SMALL_DISKS, START_DEADLINE, Seat, WORK_DEADLI
 pub use orthanc::Orthanc;
 pub use port::free_port;
 pub use process::Process;
-pub use program::{Outcome, run, tessera, tessera_program, viewer_folder};
+pub use program::{Outcome, build_folder, run, tessera, tessera_program, viewer_folder};
 pub use s3::S3;
 pub use samples::{
     DataSet, RealFile, Sample, assert_same_data_sets, ct_study, data_sets, large_object, objects, real_files,

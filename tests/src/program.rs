@@ -107,10 +107,11 @@ pub fn tessera_program() -> PathBuf {
     path
 }
 
-/// `.../debug`, from `.../debug/deps/this-test-0123456789abcdef`.
-fn build_folder() -> PathBuf {
+/// `.../debug`, for a test or an example anywhere below it. Cargo keeps its lock there.
+pub fn build_folder() -> PathBuf {
     let test = std::env::current_exe().expect("a running program has a path");
-    test.ancestors().nth(2).expect("cargo puts tests two folders down").to_path_buf()
+    let folder = test.ancestors().find(|folder| folder.join(".cargo-lock").is_file());
+    folder.expect("the test lies in cargo's build directory").to_path_buf()
 }
 
 /// The OHIF viewer's pages, if bootstrap could fetch them.

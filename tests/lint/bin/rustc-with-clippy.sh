@@ -15,7 +15,7 @@ for argument in "$@"; do
 done
 
 # Clippy turns off some optimisations, so no other profile may use it.
-[[ $outputs = *,link && $folder =~ /debug/(deps|examples|build/[^/]+)$ ]] || exec "$@"
+[[ $outputs = *,link && $folder =~ /debug/build/ ]] || exec "$@"
 
 # A fuzz target links only with libFuzzer, so it is just checked.
 if [ "$CARGO_PKG_NAME" = tessera-fuzz ]; then

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use tessera_tests::{Scratch, run, tests_folder};
+use tessera_tests::{Scratch, build_folder, run, tests_folder};
 
 /// A program that prints a literal, an included file, and a file that its build script reads.
 const SOURCES: [(&str, &str); 7] = [
@@ -63,9 +63,7 @@ fn only_contents_decide_what_is_recompiled() {
 #[test]
 fn messages_and_pages_are_sources_only_of_a_program_that_embeds_them() {
     let embeds = !cfg!(debug_assertions) || option_env!("TESSERA_CHECKOUT").is_none_or(str::is_empty);
-    let test = std::env::current_exe().expect("a running program has a path");
-    let build_folder = test.ancestors().nth(2).expect("cargo puts tests two folders down");
-    let sources = std::fs::read_to_string(build_folder.join("tessera.d")).expect("cargo lists the program's sources");
+    let sources = std::fs::read_to_string(build_folder().join("tessera.d")).expect("cargo lists the program's sources");
     assert!(sources.contains("text/catalogue.rs"));
     for folder in ["site/messages", "console/dist"] {
         assert_eq!(sources.contains(folder), embeds, "{folder}");
