@@ -9,7 +9,7 @@ arch=${1:-} profile=${2:-}
 [[ $arch =~ ^(x86_64|aarch64)$ ]] || fail "ARCH is x86_64 or aarch64, not '$arch'"
 [[ $profile =~ ^(release|dev)$ ]] || fail "PROFILE is release or dev, not '$profile'"
 tests/bootstrap.sh portable
-[ "$arch" = x86_64 ] || tests/bootstrap.sh emulator
+[ "$arch" = x86_64 ] || tests/bootstrap.sh arm64
 
 portable=${TESSERA_CACHE:-$HOME/.cache/tessera}/portable
 program=$portable/target/$arch-unknown-linux-gnu/${profile/dev/debug}/tessera

@@ -16,8 +16,8 @@ echo 'GROUP(-lgcc_eh -lgcc)' >"$portable/static/libgcc_s.so"
 # Flags for this machine, such as its processor's, must not reach a package.
 unset CFLAGS CXXFLAGS LDFLAGS CARGO_ENCODED_RUSTFLAGS
 export RUSTFLAGS="-Lnative=$portable/static"
-export PATH=$compilers/bin:$PATH RUSTC=$compilers/bin/rustc
-# The Makefile's wrapper would lint with another version of Rust.
+export PATH=$compilers/bin:$PATH
+# The Makefile's wrapper would lint, which turns off some optimisations.
 unset RUSTC_WORKSPACE_WRAPPER
 export CARGO_TARGET_DIR=$portable/target CARGO_BUILD_TARGET=$arch-unknown-linux-gnu
 export TESSERA_TOOL_PREFIX=$arch-conda-linux-gnu-

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|rocksdb|build|install|web|manual|package|portable|emulator|demo|bench|bench-research|bench-ledger|bench-followers|bench-gateway|fuzz|api|lint|test|test-tools|browser|network|s3|fhir|monitoring|orthanc|postgresql`.
+# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|rocksdb|build|install|web|manual|package|portable|arm64|demo|bench|bench-research|bench-ledger|bench-followers|bench-gateway|fuzz|api|lint|test|test-tools|browser|network|s3|fhir|monitoring|orthanc|postgresql`.
 #
 # Made for Debian 12; elsewhere it says what to install by hand. It never asks anything, may be run any number of
 # times, costs a fraction of a second when all is there, and says each thing that it does, or cannot do, in one line.
@@ -8,18 +8,18 @@ set -u
 export DEBIAN_FRONTEND=noninteractive
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${TESSERA_CACHE:-$HOME/.cache/tessera}
+node_version=26
 ohif_version=3.12.10
-# The newest that run on Debian 12's Node.js 18.
-playwright_version=1.61.1
-oidc_provider_version=8.8.1
+playwright_version=1.66.1
+oidc_provider_version=9.17.0
 jsqr_version=1.4.0
-axe_version=4.14.1
+axe_version=4.14.2
 fhir_version=4.12.0
 seaweedfs_version=4.18
 orthanc_version=1.13
-# It must know the rustdoc JSON format of the toolchain; this one reads that of Rust 1.95.
-semver_checks_version=0.46.0
-portable_packages=(rust{,-std-aarch64-unknown-linux-gnu}"=1.94.0" gxx_impl_linux-{64,aarch64}"=15.2.0" sysroot_linux-{64,aarch64}"=2.17")
+# It must know the rustdoc JSON format of the toolchain.
+semver_checks_version=0.52.0
+portable_packages=(gxx_impl_linux-{64,aarch64}"=15.2.0" sysroot_linux-{64,aarch64}"=2.17")
 mkdir -p "$cache/state" "$cache/logs"
 
 say() { printf 'bootstrap: %s\n' "$*"; }
@@ -101,13 +101,13 @@ package_tools() {
     install_packages dpkg-dev rpm binutils python3 iproute2 || fail "packages are built with Debian's tools. Install with: $advice"
 }
 
-# Rust, GCC and glibc 2.17, for x86-64 and ARM64. packaging/toolchain.sh uses them.
+# GCC and glibc 2.17, for x86-64 and ARM64. packaging/toolchain.sh uses them.
 portable_compilers() {
     local folder="$cache/portable/compilers"
     [ "$(cat "$folder/.stamp" 2>/dev/null)" = "${portable_packages[*]}" ] && return 0
     [ "$(uname -m)" = x86_64 ] || fail "portable packages are compiled on x86-64. To package this machine's own build, set PROGRAM"
     have micromamba || fail "the packages' compilers are installed with micromamba, which is missing: put it on the PATH"
-    say "installing Rust, GCC and glibc 2.17 from conda-forge into $folder"
+    say "installing GCC and glibc 2.17 from conda-forge into $folder"
     # With all that other compilers built.
     rm -rf "$cache/portable"
     logged portable micromamba create -y -p "$folder" --override-channels -c conda-forge "${portable_packages[@]}" ||
@@ -117,7 +117,11 @@ portable_compilers() {
     printf '%s\n' "${portable_packages[*]}" >"$folder/.stamp"
 }
 
-emulator() {
+# Rust's own library needs no more than glibc 2.17.
+arm64() {
+    local target=aarch64-unknown-linux-gnu
+    [ -d "$(rustc --print target-libdir --target "$target")" ] || logged rustup rustup target add "$target" ||
+        fail "Rust's library for ARM64 is missing. Install with: rustup target add $target"
     have qemu-aarch64 || install_packages qemu-user || fail "the ARM64 program is run with qemu-user. Install with: $advice"
 }
 
@@ -328,16 +332,17 @@ mkdocs() {
     printf '%s\n' "$stamp" >"$venv/.stamp"
 }
 
+# Debian's Node.js is too old.
 have_npm() {
-    have npm && return 0
-    install_packages npm && have npm
+    advice="Node.js $node_version or newer, from https://nodejs.org"
+    have npm && node -e "process.exit(parseInt(process.versions.node) < $node_version ? 1 : 0)"
 }
 
 # npm's `fhir`, for tests/js/validate_fhir.mjs. The stamp holds the version that was installed.
 fhir_validator() {
     local folder="$cache/fhir"
     [ "$(cat "$folder/.stamp" 2>/dev/null)" = "$fhir_version" ] && [ -d "$folder/node_modules/fhir" ] && return 0
-    have_npm || fail "the tests validate FHIR resources with a package from npm, which is missing. Install with: $advice"
+    have_npm || fail "the tests validate FHIR resources with a package from npm. Install $advice"
     say "installing fhir $fhir_version into $folder"
     rm -rf "$folder"
     mkdir -p "$folder"
@@ -350,8 +355,7 @@ fhir_validator() {
 console() {
     local script="$here/../node/console/build.sh"
     "$script" is-current && return 0
-    have_npm || fail "the console is built with npm, which is missing. Install with: $advice"
-    node -e 'process.exit(parseInt(process.versions.node) < 18 ? 1 : 0)' || fail "the console needs Node.js 18 or newer"
+    have_npm || fail "the console is built with npm. Install $advice"
     say "building the console (log: $cache/logs/console.log)"
     logged console "$script" build && return 0
     sed -n '/: ERROR: /s|^|node/console/|p' "$cache/logs/console.log" >&2
@@ -364,7 +368,7 @@ linters() {
     local folder="$cache/linters" stamp
     stamp=$(cat "$here/lint/requirements.txt" "$here/lint/package.json" | sha256sum)
     [ "$(cat "$folder/.stamp" 2>/dev/null)" = "$stamp" ] && return 0
-    have_npm || fail "the lint step needs npm. Install with: $advice"
+    have_npm || fail "the lint step needs npm. Install $advice"
     python3 -c 'import venv, ensurepip' 2>/dev/null || install_packages python3-venv ||
         fail "the lint step needs Python with venv. Install with: $advice"
     say "installing ruff, mypy, openapi-spec-validator, ESLint and TypeScript into $folder"
@@ -386,7 +390,7 @@ viewer() {
         return 0
     fi
     if ! have_npm; then
-        say "without the OHIF viewer: npm is missing. Install with: $advice"
+        say "without the OHIF viewer: it is fetched with npm. Install $advice"
         return 1
     fi
     say "fetching the OHIF viewer $ohif_version from npm into $target"
@@ -411,7 +415,7 @@ playwright() {
     local folder="$cache/playwright" stamp
     stamp="$playwright_version, $axe_version, $oidc_provider_version and $jsqr_version on Node.js $(node --version 2>/dev/null)"
     [ "$(cat "$folder/.stamp" 2>/dev/null)" = "$stamp" ] && [ -d "$folder/node_modules/playwright-core" ] && return 0
-    have_npm || { left_out browser "npm is missing; install with: $advice"; return 1; }
+    have_npm || { left_out browser "they need $advice"; return 1; }
     say "installing playwright-core $playwright_version, axe-core $axe_version, oidc-provider $oidc_provider_version and jsqr $jsqr_version into $folder"
     rm -rf "$folder"
     mkdir -p "$folder"
@@ -434,7 +438,6 @@ browser() {
     rm -f "$cache/state/browser-missing"
     local packages=()
     have chromium-headless-shell || packages+=(chromium-headless-shell)
-    have node || packages+=(nodejs)
     # Patients' names are Chinese: without such a font a screenshot shows boxes and proves nothing.
     { have fc-list && fc-list :lang=zh 2>/dev/null | grep -q .; } || packages+=(fontconfig fonts-wqy-microhei)
     if [ ${#packages[@]} != 0 ] && ! install_packages "${packages[@]}"; then
@@ -517,7 +520,7 @@ web) console && viewer ;;
 manual) mkdocs ;;
 package) console && viewer && mkdocs && package_tools && packaged_fonts ;;
 portable) toolchain && portable_compilers ;;
-emulator) emulator ;;
+arm64) arm64 ;;
 s3) s3 || fail "there is no S3 server: $why" ;;
 postgresql) postgresql_server ;;
 fhir) fhir_validator ;;
@@ -531,5 +534,5 @@ bench) dcmtk ;;
 bench-research) { have gdcmanon && have openssl; } || install_packages libgdcm-tools openssl || fail "gdcmanon or openssl is missing. Install with: $advice" ;;
 bench-ledger) etcd_server ;;
 bench-followers) socket_statistics ;;
-*) fail "usage: tests/bootstrap.sh compilers|rocksdb|build|install|web|manual|package|portable|emulator|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|api|lint|test|test-tools|browser|network|s3|fhir|monitoring|orthanc|postgresql" ;;
+*) fail "usage: tests/bootstrap.sh compilers|rocksdb|build|install|web|manual|package|portable|arm64|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|api|lint|test|test-tools|browser|network|s3|fhir|monitoring|orthanc|postgresql" ;;
 esac

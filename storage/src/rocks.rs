@@ -368,7 +368,7 @@ impl Store {
         let frees = batch.bytes_len() >= 2 * put;
         let starts = || {
             let take = |left: u64| left.checked_sub(put as u64);
-            self.start_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+            self.start_bytes.try_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
         };
         self.check_reserve(|| frees || starts())
     }

@@ -231,6 +231,7 @@ impl ClientCertVerifier for Pinned {
     }
 }
 
+#[expect(deprecated, reason = "ring has no post-quantum key exchange, but the other provider compiles all of AWS-LC")]
 fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

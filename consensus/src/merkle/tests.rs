@@ -219,7 +219,7 @@ fn impossible_sizes_and_foreign_hashes_are_refused_by_name() {
 #[test]
 fn a_frontier_survives_encoding_and_a_false_one_is_refused() {
     let (_, frontier) = grow(&leaves(13));
-    let bytes = postcard::to_stdvec(&frontier).unwrap();
+    let bytes = postcard::to_vec(&frontier).unwrap();
     assert_eq!(postcard::from_bytes::<Frontier>(&bytes).unwrap(), frontier);
     let false_ones = [
         FrontierWire { size: 13, peaks: vec![empty_root(); 2] },
@@ -227,7 +227,7 @@ fn a_frontier_survives_encoding_and_a_false_one_is_refused() {
         FrontierWire { size: TREE_LEAVES_MAX + 1, peaks: vec![empty_root(); 2] },
     ];
     for wire in false_ones {
-        assert!(postcard::from_bytes::<Frontier>(&postcard::to_stdvec(&wire).unwrap()).is_err());
+        assert!(postcard::from_bytes::<Frontier>(&postcard::to_vec(&wire).unwrap()).is_err());
     }
 }
 

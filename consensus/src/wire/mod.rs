@@ -9,6 +9,9 @@
 pub mod bounded;
 pub mod v1;
 
+use std::convert::Infallible;
+
+use postcard::BufferFull;
 use postcard::ser_flavors::Flavor;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -53,20 +56,22 @@ struct Written(Vec<u8>);
 
 impl Flavor for Written {
     type Output = Vec<u8>;
+    type PushError = Infallible;
+    type FinalizeError = Infallible;
 
     #[inline]
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), Infallible> {
         self.0.push(byte);
         Ok(())
     }
 
     #[inline]
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, bytes: &[u8]) -> Result<(), Infallible> {
         self.0.extend_from_slice(bytes);
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<Vec<u8>> {
+    fn finalize(self) -> Result<Vec<u8>, Infallible> {
         Ok(self.0)
     }
 }
@@ -77,19 +82,21 @@ struct Compared<'a>(&'a [u8]);
 impl Flavor for Compared<'_> {
     /// Whether nothing is left of them.
     type Output = bool;
+    type PushError = BufferFull;
+    type FinalizeError = Infallible;
 
     #[inline]
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), BufferFull> {
         self.try_extend(&[byte])
     }
 
     #[inline]
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
-        self.0 = self.0.strip_prefix(bytes).ok_or(postcard::Error::SerializeBufferFull)?;
+    fn try_extend(&mut self, bytes: &[u8]) -> Result<(), BufferFull> {
+        self.0 = self.0.strip_prefix(bytes).ok_or(BufferFull)?;
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<bool> {
+    fn finalize(self) -> Result<bool, Infallible> {
         Ok(self.0.is_empty())
     }
 }

@@ -7,7 +7,7 @@
 
 use std::{array, mem};
 
-use wide::{CmpEq, i16x8};
+use wide::i16x8;
 
 const LANES: usize = 8;
 
@@ -57,7 +57,7 @@ impl Rows {
         let tiles = self.errors.as_chunks_mut::<LANES>().0;
         let lanes: [_; LANES] = array::from_fn(|lane| &self.line[lane * self.segment..].as_chunks().0[..tiles.len()]);
         for (at, tile) in tiles.iter_mut().enumerate() {
-            *tile = i16x8::transpose(array::from_fn(|lane| i16x8::new(lanes[lane][at])));
+            *tile = i16x8::transpose(array::from_fn(|lane| i16x8::from_array(lanes[lane][at])));
         }
     }
 
@@ -88,10 +88,10 @@ impl Rows {
 
     /// Returns whether it met the previous pass, whose remaining samples then stand.
     fn pass<const IS_REPEAT: bool>(&mut self, lefts: [i16; LANES]) -> bool {
-        let (mut left, mut diagonal) = (i16x8::new(lefts), i16x8::new(self.diagonals));
+        let (mut left, mut diagonal) = (i16x8::from_array(lefts), i16x8::from_array(self.diagonals));
         for ((sample, &above), &error) in self.samples[..self.segment].iter_mut().zip(&self.above).zip(&self.errors) {
             left = (error + above + left) - left.max(above.min(diagonal)).min(above.max(diagonal));
-            if IS_REPEAT && left.cmp_eq(*sample).all() {
+            if IS_REPEAT && left.simd_eq(*sample).all() {
                 return true;
             }
             (*sample, diagonal) = (left, above);

@@ -152,7 +152,7 @@ impl IdentifierKey {
         let padded = pad(plaintext);
         let payload = Payload { msg: &padded, aad: &binding.bytes() };
         let cipher = XChaCha20Poly1305::new((&*self.sealing).into());
-        let body = cipher.encrypt(XNonce::from_slice(&nonce), payload).expect("bodies are far below 256 GiB");
+        let body = cipher.encrypt(&XNonce::from(nonce), payload).expect("bodies are far below 256 GiB");
         Sealed { algorithm: SealAlgorithm::XChaCha20Poly1305, nonce, body }
     }
 
@@ -166,7 +166,7 @@ impl IdentifierKey {
         let SealAlgorithm::XChaCha20Poly1305 = sealed.algorithm;
         let payload = Payload { msg: &sealed.body, aad: &binding.bytes() };
         let cipher = XChaCha20Poly1305::new((&*self.sealing).into());
-        let opened = cipher.decrypt(XNonce::from_slice(&sealed.nonce), payload).map_err(|_| OpenError::NotOurs)?;
+        let opened = cipher.decrypt(&XNonce::from(sealed.nonce), payload).map_err(|_| OpenError::NotOurs)?;
         let mut opened = Zeroizing::new(opened);
         let length = unpadded_length(&opened).ok_or(DecodeError::Malformed { what: "padding of a sealed body" })?;
         opened.truncate(length);

@@ -4,6 +4,8 @@
 //! protocol hears of it. Gossip is not signed by peers: what is gossiped proves itself (certificates), a message is
 //! named by the hash of its content, and it is passed on only after the node accepted it.
 
+#![expect(unreachable_code, reason = "libp2p's derive wraps the events of behaviours that have none")]
+
 use std::collections::HashSet;
 use std::time::Duration;
 

@@ -62,7 +62,7 @@ pub fn coded_warnings(view: &dyn View, dicom: &DicomConfig) -> Result<Vec<Messag
         "objects from unregistered senders use {kept} of {bytes_max} bytes of quarantine space; beyond that limit, \
          every device missing from `tessera ae list` is refused, including your own"
     );
-    Ok(Some(sentence).filter(|_| kept >= bytes_max / 10 * 9 && kept > 0).into_iter().collect())
+    Ok((kept >= bytes_max / 10 * 9 && kept > 0).then_some(sentence).into_iter().collect())
 }
 
 in_english!(warnings(view: &dyn View, dicom: &DicomConfig) -> Result<Vec<String>, CatalogueError> = coded_warnings);

@@ -15,7 +15,7 @@ use tessera_site::message;
 use tessera_site::text::Message;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::client::{Resumption, WantsClientCert, verify_server_name};
-use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::rustls::server::{NoServerSessionStorage, ParsedCertificate};
@@ -24,6 +24,11 @@ use tokio_rustls::rustls::{CertificateError, ClientConfig, ConfigBuilder, Error,
 use self::verifier::Verifier;
 use self::watched::Files;
 use crate::config::HttpConfig;
+
+#[expect(deprecated, reason = "ring has no post-quantum key exchange, but the other provider compiles all of AWS-LC")]
+pub(crate) fn provider() -> Arc<CryptoProvider> {
+    Arc::new(ring::default_provider())
+}
 
 /// Editors on Windows put a byte order mark before the first line, and PowerShell writes UTF-16.
 fn read(path: &Path) -> std::io::Result<Vec<u8>> {
@@ -100,7 +105,7 @@ pub fn roots(
 }
 
 pub fn client(roots: RootCertStore) -> anyhow::Result<ConfigBuilder<ClientConfig, WantsClientCert>> {
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let builder = ClientConfig::builder_with_provider(provider());
     Ok(builder.with_safe_default_protocol_versions()?.with_root_certificates(roots))
 }
 
@@ -117,7 +122,7 @@ pub fn client_config(
         Some(file) => {
             let trusted =
                 Files::new(directory, file, None).watch().with_context(|| format!("{ca_key} {}", named(file)))?;
-            let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+            let builder = ClientConfig::builder_with_provider(provider());
             builder
                 .with_safe_default_protocol_versions()?
                 .dangerous()
@@ -188,8 +193,7 @@ pub fn mutual_acceptor(
         // The set-up asks whether a restart would succeed, so the content in use does not count.
         files.load().and_then(|_| files.watch()).with_context(|| format!("[{section}] {setting} {}", file.display()))
     };
-    let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()?;
+    let builder = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
     let builder = match clients {
         Some(file) => builder.with_client_cert_verifier(Verifier::new(watch("tls_client_ca", file, None)?)),
         None => builder.with_no_client_auth(),

@@ -299,11 +299,7 @@ impl Image {
             }
             Tag(0x7FE0, 0x0001) => {
                 let table = walker.value(FRAMES_MAX * 8)?;
-                self.extended_offsets = table
-                    .chunks_exact(8)
-                    .filter_map(<[u8]>::first_chunk)
-                    .map(|word| u64::from_le_bytes(*word))
-                    .collect();
+                self.extended_offsets = table.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word)).collect();
                 return Ok(());
             }
             _ => return Ok(()),
@@ -352,11 +348,7 @@ impl Image {
         while let Some(Token::Fragment { offset, length }) = walker.next()? {
             if first {
                 let table = walker.value(FRAMES_MAX * 4)?;
-                basic_offsets = table
-                    .chunks_exact(4)
-                    .filter_map(<[u8]>::first_chunk)
-                    .map(|word| u64::from(u32::from_le_bytes(*word)))
-                    .collect();
+                basic_offsets = table.as_chunks().0.iter().map(|word| u64::from(u32::from_le_bytes(*word))).collect();
                 first = false;
                 continue;
             }

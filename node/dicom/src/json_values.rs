@@ -100,11 +100,11 @@ fn float(text: String, value: f64) -> Value {
 
 /// Attribute tags as eight hexadecimal digits.
 pub fn tags(value: &[u8], order: ByteOrder) -> impl Iterator<Item = Value> {
-    let tag = move |bytes: &[u8]| {
+    let tag = move |bytes: &[u8; 4]| {
         let [group, element] = [[bytes[0], bytes[1]], [bytes[2], bytes[3]]].map(|half| order.u16(half));
         Value::from(format!("{group:04X}{element:04X}"))
     };
-    value.chunks_exact(4).map(tag)
+    value.as_chunks().0.iter().map(tag)
 }
 
 /// Decoded text of any VR, parted into its values; `None` when there is nothing but padding.

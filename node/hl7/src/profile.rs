@@ -23,7 +23,7 @@ impl FromStr for FieldPath {
             let (segment, rest) = text.trim().split_once(['-', '.'])?;
             let (field, component) = rest.split_once(['.', '-']).unwrap_or((rest, "1"));
             let is_name = segment.len() == 3 && segment.bytes().all(|it| it.is_ascii_alphanumeric());
-            let segment = Some(segment.to_ascii_uppercase()).filter(|_| is_name)?;
+            let segment = is_name.then(|| segment.to_ascii_uppercase())?;
             Some(Self { segment, field: position(field)?, component: position(component)? })
         };
         parse().ok_or_else(|| format!("{text:?} is not a field; write it like PID-19 or ZPI-2.1"))

@@ -17,8 +17,8 @@ pub(crate) fn from_start(start: &[u8]) -> Option<&'static Encoding> {
     }
     // Separators and digits make up much of any table.
     let is_mostly = |ascii: usize| {
-        let is_ascii = |unit: &&[u8]| unit[1 - ascii] == 0 && (b'\t'..=b'~').contains(&unit[ascii]);
-        start.chunks_exact(2).filter(is_ascii).count() * 5 > start.len()
+        let is_ascii = |unit: &&[u8; 2]| unit[1 - ascii] == 0 && (b'\t'..=b'~').contains(&unit[ascii]);
+        start.as_chunks().0.iter().filter(is_ascii).count() * 5 > start.len()
     };
     [(0, UTF_16LE), (1, UTF_16BE)].into_iter().find(|(ascii, _)| is_mostly(*ascii)).map(|(_, encoding)| encoding)
 }

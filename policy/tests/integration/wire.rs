@@ -13,7 +13,7 @@ const GOLDEN: &str = "tests/golden/vocabulary.txt";
 macro_rules! list {
     ($text:ident, $($name:ident),+) => {$(
         for value in $name::ALL {
-            let bytes = postcard::to_stdvec(value).unwrap();
+            let bytes = postcard::to_vec(value).unwrap();
             assert_eq!(postcard::from_bytes::<$name>(&bytes).as_ref(), Ok(value));
             writeln!($text, "{} {} {value}", stringify!($name), value.number()).unwrap();
         }
@@ -44,7 +44,7 @@ fn site(name: &str) -> SiteId {
 }
 
 fn check<T: serde::Serialize + serde::de::DeserializeOwned + PartialEq + std::fmt::Debug>(value: &T, bytes: &[u8]) {
-    let encoded = postcard::to_stdvec(value).unwrap();
+    let encoded = postcard::to_vec(value).unwrap();
     assert_eq!(encoded, bytes, "{value:?}");
     assert_eq!(&postcard::from_bytes::<T>(bytes).unwrap(), value);
 }

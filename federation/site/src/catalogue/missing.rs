@@ -54,7 +54,7 @@ impl KeptCopy {
     /// Those that have one of these objects, each with its study's UID. Scans them all.
     pub fn with_any(view: &dyn View, hashes: &BTreeSet<[u8; 32]>) -> Result<BTreeSet<(String, Self)>, CatalogueError> {
         let mut found = BTreeSet::new();
-        for kind in [b'E', b'P'] {
+        for kind in *b"EP" {
             let mut from = vec![kind];
             while let page = view.scan(COPIES, &from, Some(&[kind + 1]), PAGE)?
                 && let Some((last, _)) = page.last()

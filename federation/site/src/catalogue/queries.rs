@@ -171,7 +171,7 @@ pub fn objects_of_hashes(
     hashes: &BTreeSet<[u8; 32]>,
     mut found: impl FnMut(&ObjectRecord),
 ) -> Result<(), CatalogueError> {
-    for kind in [b'o', b'v', b'q'] {
+    for kind in *b"ovq" {
         let mut from = vec![kind];
         loop {
             let page = view.scan(CATALOGUE, &from, Some(&[kind + 1]), PAGE)?;

@@ -80,7 +80,7 @@ impl Proposal {
 fn enacted_within(ledger: &Ledger, subject: &Subject, last: u32, size: LedgerSize) -> Result<Option<Proposal>> {
     let mut applied = Vec::<LedgerIndex>::new();
     // The keys are those of `machine::documents`.
-    for family in [b'S', b'V'] {
+    for family in *b"SV" {
         for (_, index) in ledger.state().read_prefix(&[DOMAIN, family], usize::MAX)? {
             applied.push(own(&index));
         }

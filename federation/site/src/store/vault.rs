@@ -158,13 +158,13 @@ impl Vault {
     /// Encrypts bytes, bound to `context`. With a record's key as the context, the result is that record.
     pub(crate) fn seal_bytes(&self, context: &[u8], plain: &[u8]) -> Vec<u8> {
         let nonce: [u8; NONCE_BYTES] = lock(&self.nonces).random();
-        let sealed = self.cipher().encrypt(XNonce::from_slice(&nonce), Payload { msg: plain, aad: context });
+        let sealed = self.cipher().encrypt(&XNonce::from(nonce), Payload { msg: plain, aad: context });
         [nonce.as_slice(), &sealed.expect("records are far below the cipher's limit")].concat()
     }
 
     pub(crate) fn open_bytes(&self, context: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
-        let (nonce, body) = sealed.split_at_checked(NONCE_BYTES)?;
-        self.cipher().decrypt(XNonce::from_slice(nonce), Payload { msg: body, aad: context }).ok()
+        let (nonce, body) = sealed.split_first_chunk::<NONCE_BYTES>()?;
+        self.cipher().decrypt(&XNonce::from(*nonce), Payload { msg: body, aad: context }).ok()
     }
 
     fn cipher(&self) -> XChaCha20Poly1305 {

@@ -48,7 +48,7 @@ async fn a_pin_admits_only_that_certificate_with_its_key() {
         let pair = Arc::new(SingleCertAndKey::from(pair));
         let client = client_config(folder.path(), Some(Path::new(trusted)), "ca_file", None).unwrap();
         for version in [&TLS12, &TLS13] {
-            let server = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
+            let server = ServerConfig::builder_with_provider(provider());
             let server = server.with_protocol_versions(&[version]).unwrap().with_no_client_auth();
             let outcome = handshake(&Arc::new(server.with_cert_resolver(pair.clone())).into(), &client).await;
             assert!(outcome.contains(expected), "{served} {trusted} {version:?}: {outcome}");

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tessera_site::features::consultation::signatures::{Summary, summarise};
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use tokio_rustls::rustls::crypto::{self, WebPkiSupportedAlgorithms, ring};
+use tokio_rustls::rustls::crypto::{self, WebPkiSupportedAlgorithms};
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use tokio_rustls::rustls::server::{ParsedCertificate, WebPkiClientVerifier};
@@ -32,7 +32,8 @@ fn summary(certificate: &[u8]) -> Result<Summary, CertificateError> {
 
 impl Verifier {
     pub fn new(trusted: Arc<Watched>) -> Arc<Self> {
-        let (first, algorithms) = (trusted.current(), ring::default_provider().signature_verification_algorithms);
+        let first = trusted.current();
+        let algorithms = super::provider().signature_verification_algorithms;
         Arc::new(Self { trusted, hints: (first.clone(), first.roots.subjects()), algorithms })
     }
 
@@ -126,7 +127,8 @@ impl ClientCertVerifier for Verifier {
         if self.is_pinned(certificate, now)? {
             return Ok(ClientCertVerified::assertion());
         }
-        let (roots, provider) = (self.trusted.current().roots.clone(), Arc::new(ring::default_provider()));
+        let roots = self.trusted.current().roots.clone();
+        let provider = super::provider();
         let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider).build();
         verifier.map_err(|_| CertificateError::UnknownIssuer)?.verify_client_cert(certificate, others, now)
     }

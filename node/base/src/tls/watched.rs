@@ -11,7 +11,6 @@ use tessera_site::features::consultation::signatures::{Summary, summarise};
 use tessera_site::message;
 use tessera_site::text::Message;
 use tokio_rustls::rustls::client::ResolvesClientCert;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::server::{ClientHello, ResolvesServerCert};
 use tokio_rustls::rustls::sign::CertifiedKey;
@@ -69,7 +68,7 @@ impl Files {
         );
         if let Some(path) = &self.key {
             let key = super::private_key(path).with_context(|| path.display().to_string())?;
-            let fitted = CertifiedKey::from_der(certificates.clone(), key, &ring::default_provider());
+            let fitted = CertifiedKey::from_der(certificates.clone(), key, &super::provider());
             pair = Some(Arc::new(
                 fitted.ok().context("the key does not fit the first certificate, or that is not X.509 v3")?,
             ));

@@ -166,7 +166,7 @@ pub fn draw(rows: u16, columns: u16, pixel: impl Fn(f32, f32, usize, usize) -> f
         for (band, out) in bytes.chunks_mut(band_rows * columns * 2).enumerate() {
             let pixel = &pixel;
             scope.spawn(move || {
-                for (index, word) in out.chunks_exact_mut(2).enumerate() {
+                for (index, word) in out.as_chunks_mut::<2>().0.iter_mut().enumerate() {
                     let (row, column) = (band * band_rows + index / columns, index % columns);
                     let (x, y) = (unit(column, columns), unit(row, rows));
                     // Twelve bits are stored; the cast cuts fractions.

@@ -132,7 +132,7 @@ impl Study {
     fn subject(&self) -> Value {
         let it = &self.description;
         let identifier = json!({"system": system_of(&it.issuer), "value": it.patient_id});
-        let identifier = Some(identifier).filter(|_| !it.patient_id.is_empty());
+        let identifier = (!it.patient_id.is_empty()).then_some(identifier);
         json!({"type": "Patient", "identifier": identifier, "display": display_name(&it.patient_name)})
     }
 

@@ -23,7 +23,7 @@ fn assemble(tables: &BTreeMap<Tag, &[u8]>) -> Vec<u8> {
         let start = data.len();
         data.extend_from_slice(table);
         data.resize(data.len().next_multiple_of(4), 0);
-        let words = data[start..].chunks_exact(4).map(|it| u32::from_be_bytes([it[0], it[1], it[2], it[3]]));
+        let words = data[start..].as_chunks().0.iter().map(|word| u32::from_be_bytes(*word));
         let offset = 12 + 16 * tables.len() + start;
         file.extend(
             [tag.0, words.fold(0, u32::wrapping_add), offset as u32, table.len() as u32].map(u32::to_be_bytes).concat(),

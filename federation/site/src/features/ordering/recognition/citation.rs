@@ -44,7 +44,8 @@ fn name_of(id: &RecognitionId) -> &[u8] {
 impl Citation {
     /// For example `A773-FBF3-7B88`.
     pub fn reference(&self) -> String {
-        Vec::from_iter(name_of(&self.prompt).chunks_exact(2).map(|it| format!("{:02X}{:02X}", it[0], it[1]))).join("-")
+        let (pairs, _) = name_of(&self.prompt).as_chunks();
+        Vec::from_iter(pairs.iter().map(|[high, low]| format!("{high:02X}{low:02X}"))).join("-")
     }
 }
 
