@@ -88,7 +88,8 @@ impl Rows {
 
     /// Returns whether it met the previous pass, whose remaining samples then stand.
     fn pass<const IS_REPEAT: bool>(&mut self, lefts: [i16; LANES]) -> bool {
-        let (mut left, mut diagonal) = (i16x8::from_array(lefts), i16x8::from_array(self.diagonals));
+        let mut left = i16x8::from_array(lefts);
+        let mut diagonal = i16x8::from_array(self.diagonals);
         for ((sample, &above), &error) in self.samples[..self.segment].iter_mut().zip(&self.above).zip(&self.errors) {
             left = (error + above + left) - left.max(above.min(diagonal)).min(above.max(diagonal));
             if IS_REPEAT && left.simd_eq(*sample).all() {
