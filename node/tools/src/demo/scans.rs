@@ -34,6 +34,9 @@ const PATIENT_AGE: Header = b"\x10\x00\x10\x10AS";
 /// Instance creation, study, series, acquisition and content date.
 const DATES: [Header; 5] =
     [b"\x08\x00\x12\x00DA", b"\x08\x00\x20\x00DA", b"\x08\x00\x21\x00DA", b"\x08\x00\x22\x00DA", b"\x08\x00\x23\x00DA"];
+/// The times of those dates.
+const TIMES: [Header; 5] =
+    [b"\x08\x00\x13\x00TM", b"\x08\x00\x30\x00TM", b"\x08\x00\x31\x00TM", b"\x08\x00\x32\x00TM", b"\x08\x00\x33\x00TM"];
 
 /// With fewer, a generated chest CT is too short to be recognised.
 pub(crate) const SLICES_MIN: u32 = 6;
@@ -53,11 +56,14 @@ pub struct Patient {
     spec: PhantomSpec,
     /// In place of the phantom's own.
     institution: Option<&'static str>,
+    /// The time of today's scans. Earlier ones count their days from it.
+    now_ms: u64,
 }
 
 impl Patient {
     pub fn new(seed: u64, issuer: &str) -> Self {
-        Self { spec: PhantomSpec { seed, issuers: vec![issuer.to_owned()], persons: 1, slices: 2 }, institution: None }
+        let spec = PhantomSpec { seed, issuers: vec![issuer.to_owned()], persons: 1, slices: 2 };
+        Self { spec, institution: None, now_ms: now_ms() }
     }
 
     /// A patient whose images name the member's hospital.
@@ -97,8 +103,12 @@ impl Patient {
         Ok(())
     }
 
+    fn day_of(&self, scan: Scan) -> Day {
+        Day::at(self.now_ms, UTC_OFFSET_HOURS).plus(-i32::from(scan.days_ago))
+    }
+
     fn slices(&self, scan: Scan, study: &str, stated: &[(Header, String)]) -> anyhow::Result<Vec<Vec<u8>>> {
-        let date = Day::at(now_ms(), UTC_OFFSET_HOURS).plus(-i32::from(scan.days_ago)).compact();
+        let date = self.day_of(scan).compact();
         let spec = PhantomSpec { slices: scan.slices, ..self.spec.clone() };
         let mut files = Vec::new();
         // The phantom begins with the first person's chest CT.
@@ -117,6 +127,12 @@ impl Patient {
                 values.into_iter().chain(dates).chain(names.into_iter().flatten()).chain(stated.iter().cloned())
             {
                 set(&mut object.data_set, header, &value)?;
+            }
+            // The phantom's times are office hours, which today may not have reached.
+            if scan.days_ago == 0 {
+                for header in TIMES {
+                    set(&mut object.data_set, header, &time_of_day(self.now_ms))?;
+                }
             }
             let birth_date = String::from_utf8_lossy(&object.data_set[value_of(&object.data_set, PATIENT_BIRTH_DATE)?]);
             let age = age_at(&birth_date, &date).unwrap_or_default();
@@ -142,6 +158,12 @@ pub fn booked_slices(booking: &Booking, issuer: &str, institution: &str) -> anyh
     Patient::new(1, issuer).slices(scan, &booking.study_uid, &stated)
 }
 
+/// As `HHMMSS`, in China.
+fn time_of_day(unix_ms: u64) -> String {
+    let seconds = unix_ms.saturating_add_signed(i64::from(UTC_OFFSET_HOURS) * 3_600_000) / 1000;
+    format!("{:02}{:02}{:02}", seconds / 3600 % 24, seconds / 60 % 60, seconds % 60)
+}
+
 /// Finds the value of a top-level element that the phantom writes. Its length is in the two bytes before.
 fn value_of(data_set: &[u8], header: Header) -> anyhow::Result<Range<usize>> {
     let start = data_set.windows(8).position(|window| window.starts_with(header));
@@ -164,14 +186,40 @@ mod tests {
 
     use super::*;
 
+    /// 2027-01-01 00:00 in China.
+    const MIDNIGHT_MS: u64 = 1_798_732_800_000;
+
+    fn stated(file: &[u8], tag: dicom_core::Tag) -> String {
+        let object = dicom_object::from_reader(&file[128..]).unwrap();
+        object.element(tag).unwrap().to_str().unwrap().into_owned()
+    }
+
+    #[test]
+    fn todays_scan_is_made_now_at_any_hour() {
+        let scan = Scan { number: 1, days_ago: 0, thickness_mm: 5, slices: 2 };
+        let times = [
+            tags::INSTANCE_CREATION_TIME,
+            tags::STUDY_TIME,
+            tags::SERIES_TIME,
+            tags::ACQUISITION_TIME,
+            tags::CONTENT_TIME,
+        ];
+        for (seconds, expected) in [(0, "000000"), (27_005, "073005"), (86_399, "235959")] {
+            let patient = Patient { now_ms: MIDNIGHT_MS + seconds * 1000, ..Patient::new(4, "EAST") };
+            for file in patient.slices(scan, "2.25.1", &[]).unwrap() {
+                assert_eq!(stated(&file, tags::STUDY_DATE), "20270101");
+                assert_eq!(times.map(|tag| stated(&file, tag)), [expected; 5]);
+            }
+        }
+    }
+
     #[test]
     fn a_scan_states_its_hospital_and_the_age_on_its_day() {
         let patient = Patient { institution: Some("测试东乡卫生院"), ..Patient::new(4, "EAST") };
         let born = Day::at(now_ms(), UTC_OFFSET_HOURS).plus(-4000).compact();
         let scan = Scan { number: 1, days_ago: 400, thickness_mm: 5, slices: 2 };
         let file = patient.slices(scan, "2.25.1", &[(PATIENT_BIRTH_DATE, born)]).unwrap().remove(0);
-        let image = dicom_object::from_reader(&file[128..]).unwrap();
-        let stated = [tags::PATIENT_AGE, tags::INSTITUTION_NAME].map(|it| image.element(it).unwrap().to_str().unwrap());
-        assert_eq!(stated, ["009Y", "测试东乡卫生院"]);
+        assert_eq!(stated(&file, tags::PATIENT_AGE), "009Y");
+        assert_eq!(stated(&file, tags::INSTITUTION_NAME), "测试东乡卫生院");
     }
 }
