@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::ensure;
+use data_encoding::BASE64;
 use tessera_api as api;
 use tessera_api::identity::{CrosswalkCall, CrosswalkDone};
 use tessera_api::quality::NewReport;
@@ -50,9 +51,16 @@ pub async fn send(
     story::send(federation, node, &directory).await.map(|()| patient)
 }
 
-pub async fn report(federation: &Federation, node: usize, study: String, text: String) -> anyhow::Result<()> {
-    let (title, author) = (Some("CT 诊断报告".into()), Some("测试医师".into()));
-    let report = NewReport { study, text: Some(text), file: None, title, author };
+/// Attaches an earlier scan's report as a DICOM file, which keeps its own date. A text would get the present time.
+pub async fn report(
+    federation: &Federation,
+    node: usize,
+    patient: &Patient,
+    scan: Scan,
+    text: String,
+) -> anyhow::Result<()> {
+    let file = BASE64.encode(&patient.report_file(scan, text)?);
+    let report = NewReport { study: patient.study_uid(scan), text: None, file: Some(file), title: None, author: None };
     federation.call(node, api::quality::attach_report(report).by("demo-radiologist")).await.map(drop)
 }
 
@@ -65,8 +73,9 @@ pub async fn leave_traveller(federation: &Federation, root: &Path) -> anyhow::Re
 pub async fn add(federation: &Federation, root: &Path, seed: u64, visits: &[Visit]) -> anyhow::Result<()> {
     for (number, &(node, days_ago, findings, impression)) in (10..).zip(visits) {
         let scan = Scan { number, days_ago, thickness_mm: 5, slices: 10 };
-        let study = send(federation, root, (node, seed), &[scan]).await?.study_uid(scan);
-        report(federation, node, study, format!("影像所见：{findings}\n诊断意见：{impression}（示例报告）")).await?;
+        let patient = send(federation, root, (node, seed), &[scan]).await?;
+        let text = format!("影像所见：{findings}\n诊断意见：{impression}（示例报告）");
+        report(federation, node, &patient, scan, text).await?;
     }
     Ok(())
 }

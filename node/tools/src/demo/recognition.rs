@@ -64,7 +64,7 @@ pub async fn leave_undecided(federation: &mut Federation, root: &Path) -> anyhow
 /// Returns when Hospital B's replica has the scans' assessments and knows of the report.
 async fn examine(federation: &mut Federation, root: &Path, seed: u64) -> anyhow::Result<Patient> {
     let patient = histories::send(federation, root, (A, seed), &SCANS).await?;
-    histories::report(federation, A, patient.study_uid(RECENT), REPORT.into()).await?;
+    histories::report(federation, A, &patient, RECENT, REPORT.into()).await?;
     say(format!("a radiologist attaches a report to the CT of {} days ago", RECENT.days_ago));
     story::settle(federation).await?;
     Ok(patient)

@@ -3,14 +3,20 @@
 use std::ops::Range;
 use std::path::Path;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use tessera_api::reception::Booking;
+use tessera_archive::describe;
+use tessera_archive::reports::subject_from;
 use tessera_base::time::now_ms;
 use tessera_clinical::Day;
+use tessera_dicom::charset::CharsetPolicy;
 use tessera_dicom::correction::age_at;
+use tessera_dicom::facts::ObjectFacts;
 use tessera_dicom::identifiers::Uid;
-use tessera_dicom::part10::file_head;
+use tessera_dicom::part10::{Part10, file_head};
 use tessera_dicom::phantom::{PhantomSpec, crosswalk, generate, shared_patient};
+use tessera_dicom::report::{self, BASIC_TEXT_SR, Content, Document, Subject};
+use tessera_dicom::syntax::{EXPLICIT_LITTLE, TransferSyntax};
 
 use super::federation::Member;
 
@@ -37,6 +43,9 @@ const DATES: [Header; 5] =
 /// The times of those dates.
 const TIMES: [Header; 5] =
     [b"\x08\x00\x13\x00TM", b"\x08\x00\x30\x00TM", b"\x08\x00\x31\x00TM", b"\x08\x00\x32\x00TM", b"\x08\x00\x33\x00TM"];
+
+/// When an earlier day's report was written. The phantom's last scan begins before 17:00.
+const REPORT_TIME: &str = "17:30";
 
 /// With fewer, a generated chest CT is too short to be recognised.
 pub(crate) const SLICES_MIN: u32 = 6;
@@ -103,6 +112,25 @@ impl Patient {
         Ok(())
     }
 
+    /// The file of a structured report on an earlier day's scan, as the hospital's own system wrote it on that day.
+    pub fn report_file(&self, scan: Scan, text: String) -> anyhow::Result<Vec<u8>> {
+        ensure!(scan.days_ago > 0, "a report on today's scan could be dated in the future");
+        let study = self.study_uid(scan);
+        let slices = self.slices(Scan { slices: 1, ..scan }, &study, &[])?;
+        let subject = subject_of(slices.first().context("the phantom generated no slice")?)?;
+        let document = Document {
+            title: "CT 诊断报告".into(),
+            author: "测试医师".into(),
+            time: format!("{} {REPORT_TIME}", self.day_of(scan)),
+            content: Content::Text(text),
+        };
+        let series = format!("{study}.2");
+        let instance = format!("{series}.1");
+        let data_set = report::write(&subject, &series, &instance, &document)?;
+        let head = file_head(&BASIC_TEXT_SR, &instance, &Uid::parse(EXPLICIT_LITTLE)?, None);
+        Ok([head, data_set].concat())
+    }
+
     fn day_of(&self, scan: Scan) -> Day {
         Day::at(self.now_ms, UTC_OFFSET_HOURS).plus(-i32::from(scan.days_ago))
     }
@@ -158,6 +186,14 @@ pub fn booked_slices(booking: &Booking, issuer: &str, institution: &str) -> anyh
     Patient::new(1, issuer).slices(scan, &booking.study_uid, &stated)
 }
 
+/// The patient and the study that a file names.
+fn subject_of(file: &[u8]) -> anyhow::Result<Subject> {
+    let located = Part10::locate(file)?;
+    let data_set = &file[usize::try_from(located.data_set_offset)?..];
+    let facts = ObjectFacts::of(data_set, &TransferSyntax::of(&located.transfer_syntax), &CharsetPolicy::Detect)?;
+    Ok(subject_from(describe::from_facts(&facts, "")))
+}
+
 /// As `HHMMSS`, in China.
 fn time_of_day(unix_ms: u64) -> String {
     let seconds = unix_ms.saturating_add_signed(i64::from(UTC_OFFSET_HOURS) * 3_600_000) / 1000;
@@ -209,6 +245,23 @@ mod tests {
             for file in patient.slices(scan, "2.25.1", &[]).unwrap() {
                 assert_eq!(stated(&file, tags::STUDY_DATE), "20270101");
                 assert_eq!(times.map(|tag| stated(&file, tag)), [expected; 5]);
+            }
+        }
+    }
+
+    #[test]
+    fn an_earlier_scans_report_follows_it_on_the_same_day() {
+        let patient =
+            Patient { institution: Some("测试东乡卫生院"), now_ms: MIDNIGHT_MS, ..Patient::new(4, "EAST") };
+        for (days_ago, date) in [(1, "20261231"), (365, "20260101")] {
+            let scan = Scan { number: 1, days_ago, thickness_mm: 5, slices: 2 };
+            let image = patient.slices(scan, &patient.study_uid(scan), &[]).unwrap().remove(0);
+            let report = patient.report_file(scan, "未见异常。".into()).unwrap();
+            assert_eq!(stated(&image, tags::STUDY_DATE), date);
+            assert_eq!(stated(&report, tags::CONTENT_DATE), date);
+            assert!(stated(&image, tags::CONTENT_TIME) < stated(&report, tags::CONTENT_TIME));
+            for tag in [tags::STUDY_INSTANCE_UID, tags::PATIENT_ID, tags::PATIENT_NAME, tags::INSTITUTION_NAME] {
+                assert_eq!(stated(&report, tag), stated(&image, tag));
             }
         }
     }
