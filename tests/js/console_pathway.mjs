@@ -269,6 +269,15 @@ async function closed() {
   await referrerLearns(['请在患者页面查找该次复查']);
 }
 
+/** Returns the list that gets the path of each request about one patient. The node audits every such request. */
+function watchPatientReads(page) {
+  const paths = [];
+  page.on('request', request => {
+    if (request.postDataJSON()?.patient) paths.push(new URL(request.url()).pathname);
+  });
+  return paths;
+}
+
 /** The new result comes first in the row and in the dialog, and the earlier impression follows with its own date. */
 async function grown() {
   const page = await onSmallScreen('clinician');
@@ -280,6 +289,7 @@ async function grown() {
   await go(page, '复查随访');
   await fromTheTop(row(page, GROWN).getByText(GROWN), row(page, GROWN).getByText(EARLIER));
   await screenshot(page, shots, 'pathway-grown-list');
+  const reads = watchPatientReads(page);
   await button(page, '查看结果').click();
   const result = text => region(page, '本次复查结果').getByText(text);
   const earlier = text => region(page, '上次报告').getByText(text);
@@ -287,6 +297,7 @@ async function grown() {
     result(`检查日期 ${grownOn}`), result(GROWN), result('胸外科就诊。'), result('直径约 12 mm'), earlier(`检查日期 ${examined}`), earlier(IMPRESSION), button(page, '确认知悉'),
   );
   await inFirstScreen(result('重点关注'), dialog(page).getByText(/\d+ 岁/));
+  assert.deepEqual(reads, ['/api/v1/reports/search'], 'the dialog reads only the new report');
   await screenshot(page, shots, 'pathway-grown', { animations: 'disabled' });
   await button(page, '发起转诊').click();
   assert.match(await field(page, '病情及转诊原因').inputValue(), new RegExp(`复查日期 ${grownOn}.*${GROWN}.*${examined}`, 's'));

@@ -6,6 +6,7 @@ use utoipa::ToSchema;
 
 use crate::operation::operations;
 use crate::paging::{Page, Window};
+use crate::patient_details::PatientDetails;
 use crate::rows::RowFindings;
 use crate::states::states;
 
@@ -98,6 +99,8 @@ pub struct FollowUp {
     /// The identifier to search for.
     pub patient: String,
     pub patient_name: String,
+    /// The patient in the study with the advice.
+    pub person: Option<PatientDetails>,
     /// If so, `advice`, `items` and `ended` are empty.
     pub is_sensitive: bool,
     /// Empty if a person has to read the report.
@@ -135,6 +138,7 @@ impl From<Listed> for FollowUp {
             study_date: it.examined.to_string(),
             patient: it.patient.reveal_command_form(),
             patient_name: listed.study.description.patient_name,
+            person: None,
             is_sensitive: listed.is_sensitive,
             advice: it.quote,
             items: it.items,

@@ -6,17 +6,21 @@ use tessera_api::follow_ups::{
 use tessera_api::paging::{Page, Window};
 use tessera_api::{Error, Result};
 use tessera_base::internal::spawn_blocking;
+use tessera_site::catalogue::summary;
 use tessera_site::features::follow_ups::{List, Listed, Step};
 use tessera_site::internal::follow_up_gists;
 use tessera_site::{Caller, Site};
 
 use super::Context;
 use super::lists::{page, paging};
+use crate::operations::details_shown;
 
 /// It blocks.
 fn row_of(site: &Site, caller: &Caller, listed: Listed) -> Result<FollowUp> {
     let gists = follow_up_gists(site, caller, &listed)?;
+    let person = details_shown(&summary::demographics(&listed.study.description));
     let mut row = FollowUp::from(listed);
+    row.person = Some(person);
     row.earlier = gists.earlier.map(Into::into);
     row.result = gists.result.map(Into::into);
     Ok(row)

@@ -1,7 +1,6 @@
 // One follow-up: the new report, then the earlier one, then what a doctor can do.
 import { Button } from 'antd';
 import { useState } from 'react';
-import { useAbilities } from '../../abilities';
 import { useSiteNames } from '../../api/sites';
 import { Dialog, DialogPatient } from '../../components/form';
 import { ExaminationLine, ReportView, sectionsFrom } from '../../components/report';
@@ -13,7 +12,6 @@ import { joined } from '../home/work';
 import { useOpenPatient } from '../patients/current';
 import { plainId, usePersonText } from '../patients/person';
 import { RefusalNotice } from '../patients/refusal';
-import { useReferralForm } from '../referrals/parts';
 import { ReportReading, ReportsDialog } from '../reports/reading';
 import { isWithheld, useAdviceText } from './results';
 import { type FollowUp, type List, Progress, Steps } from './steps';
@@ -23,10 +21,8 @@ export const patientOf = (of: FollowUp) => joined(formatName(of.patient_name), p
 export function FollowUpDialog({ of, list, onClose }: { of: FollowUp; list: List; onClose: () => void }) {
   const { t } = useText();
   const { sexAndAge } = usePersonText();
-  // A follow-up has only the patient's name.
-  const person = useReferralForm({ patient: of.patient }, useAbilities().may('readings')).data?.person;
   return (
-    <Dialog title={joined(patientOf(of), sexAndAge(person), of.phone)} width={760} onClose={onClose}>
+    <Dialog title={joined(patientOf(of), sexAndAge(of.person), of.phone)} width={760} onClose={onClose}>
       <div className="stack tight">
         {(list === 'open' && of.due) && (
           <p><strong>{t('followDueOn', { date: of.due })}</strong> {of.is_overdue && <span className="tag alarm">{t('followOverdue')}</span>}</p>

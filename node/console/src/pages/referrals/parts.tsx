@@ -20,8 +20,8 @@ export const [LINE_CHARS_MAX, TEXT_CHARS_MAX] = [200, 4000];
 export const labelOf = (it: Study) => `${formatDate(it.study_date)} ${studyOf(it)}`;
 export const appointmentOf = (it: Schema['ReferralAppointment']) => `${formatDate(it.date)} ${it.time} · ${it.place}`;
 
-export const useReferralForm = (body: Schema['ReferralSubject'], enabled = true) =>
-  useQuery({ queryKey: ['referral-form', body], queryFn: () => call(api.POST('/patient-referrals/form', { body })), enabled });
+export const useReferralForm = (body: Schema['ReferralSubject']) =>
+  useQuery({ queryKey: ['referral-form', body], queryFn: () => call(api.POST('/patient-referrals/form', { body })) });
 
 export function StudiesField({ studies }: { studies: Study[] }) {
   const { t } = useText();
