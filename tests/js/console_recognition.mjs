@@ -103,6 +103,7 @@ async function lookAtNewerStudy(page) {
   await isOnlyMain('See the later study');
   await main.dblclick();
   await see(preview(page), 'Quality failed');
+  await see(preview(page), /^This study has no report yet\.$/);
   await button(page, 'Open images').click({ trial: true });
   await isOnlyMain('Back to the offered study');
   await main.click();

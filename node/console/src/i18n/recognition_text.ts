@@ -113,7 +113,7 @@ export const RECOGNITION_TEXT = {
   report: ['Report', '报告'],
   reportsOf: ['Report: {study}', '报告：{study}'],
   readReport: ['Read report', '查看报告'],
-  noReport: ['This study has no report: none was written yet, or it was withdrawn.', '该检查暂无报告：尚未出具，或已被撤回。'],
+  noReport: ['This study has no report yet.', '该检查暂无报告。'],
   reportClosed: ['The report is no longer shown', '报告已停止显示'],
   reportUnchecked: ['Cannot check whether this report has been corrected or withdrawn.', '暂时无法确认该报告是否已被更正或撤回。'],
   reportUnreadable: ['This report cannot be shown. Ask the holding hospital for it.', '该报告无法显示，请向影像所在医院索取。'],
