@@ -84,6 +84,25 @@ async function throughLightViewer(page, frame) {
 const seesPanes = (frame, expected) => eventually(async () =>
   assert.deepEqual(await frame.locator('[data-cy=viewport-pane]').evaluateAll(panes => panes.map(pane => getComputedStyle(pane).opacity === '1')), expected));
 
+/** The head CT poses as a chest CT that failed quality control. It is newer than every prior on offer, so a button leads to it. */
+async function namesFailedPrior(page, frame) {
+  const named = button(region(page, '患者其他检查'), `${head.date}（质控不合格）`);
+  assert.equal(await named.count(), 0);
+  await page.route(HISTORY, async route => {
+    const json = await (await route.fetch()).json();
+    const listedAs = ({ uid }) => json.studies.find(study => study.study_uid === uid);
+    listedAs(head).body_region = listedAs(recent).body_region;
+    listedAs(head).assessment.result = 'fail';
+    await route.fulfill({ json });
+  });
+  await openAgain(page);
+  await showsImages(frame, today, recent);
+  await named.click();
+  const entry = listed(region(page, '检查与附件'), head);
+  await inFirstScreen(entry.getByText('质控不合格'), button(entry, '调取'));
+  await page.unroute(HISTORY);
+}
+
 /** Today's study does not wait for the history. The proposed prior does, and is never seen if it failed at its own hospital. */
 async function withholdsPrior(page, frame) {
   await page.route(HISTORY, async route => {
@@ -126,6 +145,7 @@ async function countyReads() {
   await see(bar, '其他检查 5 项');
   for (const prior of [recent, township, county]) await opensReport(page, button(bar, `${prior.date} 报告`), prior, today);
   // The priors are here now, as they are for every case but a reader's first.
+  await namesFailedPrior(page, frame);
   await withholdsPrior(page, frame);
   await openAgain(page);
   await showsImages(frame, today, recent);
