@@ -3,7 +3,7 @@
 // tests/tests/system/browser/reading_room.rs runs the stages, sends the images between them, and reads the PDFs.
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { eventually, screenshot } from './chromium.mjs';
 import { button, choose, enterCredentials, field, go, handle, row, see, startDriver, submit, task } from './console_driver.mjs';
 import { checkDisplay, listsDisplay } from './display_check.mjs';
@@ -14,7 +14,7 @@ import { fitsScreen, keepsHalf, LAPTOP, shortcuts } from './reading_viewer.mjs';
 import { fillAuditQueue, reviewBox, signAuditQueue } from './signing.mjs';
 
 assert(process.argv[2], 'usage: node console_reading_room.mjs SETUP');
-const { accounts, shots, walk, patients, studies = [], count, left } = JSON.parse(readFileSync(process.argv[2], 'utf8'));
+const { accounts, shots, walk, patients, studies = [], count, left, arriving, pointingFile } = JSON.parse(readFileSync(process.argv[2], 'utf8'));
 const driver = await startDriver(shots, studies.map(it => it.patient_id));
 
 const IMPRESSION = '右侧气胸。';
@@ -210,4 +210,28 @@ async function normalStudies() {
   }
 }
 
-await driver.run([{ registration, criticalAndReturned, auditQueue, normalStudies }[walk]]);
+/** An urgent case waits at the pool's end until the reader has it sorted. Its images are sent once `pointingFile` exists. */
+async function steadyPool() {
+  const page = await signIn('senior');
+  await page.setViewportSize(LAPTOP);
+  await go(page, '阅片任务');
+  const pool = region(page, '公共待阅列表');
+  const links = pool.getByRole('link', { name: /^测试/ });
+  const listsPatients = expected => eventually(async () => assert.deepEqual(await links.allInnerTexts(), expected));
+  await links.nth(count - 1).waitFor();
+  const waiting = await links.allInnerTexts();
+  const aimedAt = links.filter({ hasText: waiting[0] });
+  await aimedAt.hover();
+  const before = await aimedAt.boundingBox();
+  writeFileSync(pointingFile, '');
+
+  const sortAgain = button(pool, '列表有更新，点击重新排序');
+  await inFirstScreen(sortAgain);
+  await listsPatients([...waiting, arriving]);
+  const after = await aimedAt.boundingBox();
+  assert(Math.abs(after.y - before.y) <= 1, `the row has moved from ${before.y} to ${after.y}`);
+  await sortAgain.click();
+  await listsPatients([arriving, ...waiting]);
+}
+
+await driver.run([{ registration, criticalAndReturned, auditQueue, normalStudies, steadyPool }[walk]]);

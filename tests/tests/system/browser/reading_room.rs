@@ -5,7 +5,7 @@
 use std::process::Command;
 
 use serde_json::{Value, json};
-use tessera_tests::{Booking, County, run};
+use tessera_tests::{Booking, County, WORK_DEADLINE, run, wait_until};
 
 use crate::consultation::CASES;
 use crate::recognition::studies::{await_value, file, list, text};
@@ -19,17 +19,18 @@ const SIDE_PIXELS: u32 = 16;
 
 #[test]
 fn browser_takes_two_townships_studies_from_registration_to_signed_pdfs() {
-    read_studies(6);
+    read_studies(&County::found(TOWNSHIPS), 6);
 }
 
 #[test]
 fn browser_reads_thirty_studies_in_a_row() {
-    read_studies(30);
+    let county = County::found(TOWNSHIPS);
+    read_studies(&county, 30);
+    keeps_the_pools_rows_under_the_pointer(&county);
 }
 
-fn read_studies(count: usize) {
-    let county = County::found(TOWNSHIPS);
-    let bookings = register(&county, count);
+fn read_studies(county: &County, count: usize) {
+    let bookings = register(county, count);
     let studies = Vec::from_iter(bookings.iter().map(|it| &it.details));
     let (critical, others) = bookings.split_at(1);
     let (audited, normal) = others.split_at(2);
@@ -56,13 +57,42 @@ fn read_studies(count: usize) {
         let listed = doctor.get("/api/v1/bookings").json();
         assert_eq!(list(&listed["items"]).iter().filter(|it| it["is_reported"] == true).count(), count / TOWNSHIPS);
     }
-    has_signed_pdf(&county, &critical[0], 3, &["危急值", "右侧大量气胸", "胸腔闭式引流", "测试住院医"]);
+    has_signed_pdf(county, &critical[0], 3, &["危急值", "右侧大量气胸", "胸腔闭式引流", "测试住院医"]);
     for booking in audited {
-        has_signed_pdf(&county, booking, 2, &["右肺上叶结节", "测试住院医"]);
+        has_signed_pdf(county, booking, 2, &["右肺上叶结节", "测试住院医"]);
     }
     for booking in normal {
-        has_signed_pdf(&county, booking, 1, &["未见明显异常"]);
+        has_signed_pdf(county, booking, 1, &["未见明显异常"]);
     }
+}
+
+/// An urgent study, which belongs at the top, arrives while a reader points at a row. The pool must be empty at first.
+fn keeps_the_pools_rows_under_the_pointer(county: &County) {
+    let book = |name: &str, urgency: &str| {
+        let form = json!({
+            "name": name, "sex": "F", "birth_date": "19620314", "item": "CT-CHEST", "history": "胸痛两小时",
+            "clinician": "doctor0", "urgency": urgency,
+        });
+        Booking { township: 0, details: county.doctors[0].post("/api/v1/bookings", &form).json() }
+    };
+    let waiting = [book("测试甲", "routine"), book("测试乙", "routine")];
+    let urgent = book("测试丙", "urgent");
+    county.scan(&waiting, SLICES, SIDE_PIXELS);
+    county.await_pool(waiting.len());
+
+    let pointing_file = county.federation.scratch.path().join("pointing");
+    let setup = json!({
+        "walk": "steadyPool", "count": waiting.len(), "arriving": urgent.details["form"]["name"],
+        "pointingFile": pointing_file,
+    });
+    std::thread::scope(|scope| {
+        let walk = scope.spawn(|| county.browse(WALKS, setup));
+        wait_until("the pointer on a row", WORK_DEADLINE, || {
+            (pointing_file.exists() || walk.is_finished()).then_some(())
+        });
+        county.scan(&[urgent], SLICES, SIDE_PIXELS);
+        walk.join().expect("the walk");
+    });
 }
 
 /// The townships take turns.
