@@ -172,6 +172,12 @@ pub trait Images: Send + Sync + 'static {
         Ok(None)
     }
 
+    /// Reads an object's Device Serial Number. `None` if its bytes are damaged. No part of the public interface.
+    #[doc(hidden)]
+    fn device_serial(&self, _object: &ObjectRecord) -> Result<Option<String>, ImageError> {
+        Ok(None)
+    }
+
     /// Reads an object of a report's SOP class. `None` if it is damaged. A store without bytes has only final reports.
     fn report_facts(&self, _object: &ObjectRecord) -> Result<Option<ReportFacts>, ImageError> {
         Ok(Some(ReportFacts { is_doctors: true, is_final: true, predecessors: Vec::new(), issued: String::new() }))

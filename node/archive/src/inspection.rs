@@ -13,13 +13,22 @@ use tessera_storage::pixels::{ObjectHash, StoreError};
 use crate::Archive;
 use crate::charsets::charset_policy;
 
+/// An object's Device Serial Number. `None` if the object is lost or damaged. Blocks for the disk.
+pub fn device_serial(archive: &Archive, object: &ObjectRecord) -> anyhow::Result<Option<String>> {
+    Ok(archive.readable_facts(object)?.map(|facts| facts.series.device_serial_number))
+}
+
 impl Archive {
     /// An object's Patient's Age. `None` if the object is lost or damaged. Blocks for the disk.
     pub fn stated_age(&self, object: &ObjectRecord) -> anyhow::Result<Option<String>> {
+        Ok(self.readable_facts(object)?.map(|facts| facts.patient.age.trim().to_ascii_uppercase()))
+    }
+
+    fn readable_facts(&self, object: &ObjectRecord) -> anyhow::Result<Option<ObjectFacts>> {
         let syntax = Uid::parse(&object.receipt.transfer_syntax)?;
         let policy = charset_policy(object.receipt.character_set.as_deref());
         match ObjectFacts::read(self.source(object, &syntax), &TransferSyntax::of(&syntax), &policy) {
-            Ok(facts) => Ok(Some(facts.patient.age.trim().to_ascii_uppercase())),
+            Ok(facts) => Ok(Some(facts)),
             // The inspection tells damage from an error that may pass.
             Err(_) => self.inspect(object, false).map(|_| None),
         }

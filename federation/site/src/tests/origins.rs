@@ -199,20 +199,23 @@ fn images_that_name_no_institution_are_of_unknown_origin_unless_their_device_is_
 }
 
 #[test]
-fn a_nameless_disc_of_the_hospitals_own_model_is_told_by_its_station() {
-    let from = |study: &str, station: &str| Description {
+fn a_nameless_disc_of_the_hospitals_own_model_is_told_by_its_station_or_serial_number() {
+    let from = |study: &str, scanner: &str| Description {
         patient_id: format!("P{study}"),
-        series_description: format!("station {station}"),
+        series_description: scanner.into(),
         ..stating(study, "")
     };
-    let world = World::with_study();
-    (1..=12).for_each(|number| world[A].store_quiet(from(&format!("1.5.{number}"), "CT1")));
-    world.publish(A);
-    decide(&world, A, "1.5.1", false);
-    world[A].store_quiet(from("1.6.1", "CT1"));
-    world[A].store_quiet(from("1.6.2", "CT66123"));
-    world.publish(A);
-    assert_eq!(["1.5.2", "1.6.1", "1.6.2"].map(|uid| counts_as_outside(&world, uid)), [false, false, true]);
+    for (own, foreign) in [("station CT1", "station CT66123"), ("serial 70001", "serial 66123"), ("serial 70001", "")] {
+        let world = World::with_study();
+        (1..=12).for_each(|number| world[A].store_quiet(from(&format!("1.5.{number}"), own)));
+        world.publish(A);
+        decide(&world, A, "1.5.1", false);
+        world[A].store_quiet(from("1.6.1", own));
+        world[A].store_quiet(from("1.6.2", foreign));
+        world.publish(A);
+        let are_outside = ["1.5.2", "1.6.1", "1.6.2"].map(|uid| counts_as_outside(&world, uid));
+        assert_eq!(are_outside, [false, false, true], "{foreign} beside {own}");
+    }
 }
 
 #[test]

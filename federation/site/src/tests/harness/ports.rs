@@ -196,6 +196,11 @@ impl Images for NoImages {
         Ok(Some(ImageFacts { doses: Vec::from_iter(stated.map(dose)), slices, device, ..facts }))
     }
 
+    /// A series description such as `serial 66123` states it.
+    fn device_serial(&self, object: &ObjectRecord) -> Result<Option<String>, ImageError> {
+        Ok(Some(object.description.series_description.strip_prefix("serial ").unwrap_or_default().to_owned()))
+    }
+
     /// A series description such as `aged 006Y` states it.
     fn stated_age(&self, object: &ObjectRecord) -> Result<Option<String>, ImageError> {
         match object.description.series_description.strip_prefix("aged ") {

@@ -62,6 +62,10 @@ impl Images for ArchiveImages {
         self.0.stated_age(object).map_err(failed)
     }
 
+    fn device_serial(&self, object: &ObjectRecord) -> Result<Option<String>, ImageError> {
+        tessera_archive::internal::device_serial(&self.0, object).map_err(failed)
+    }
+
     fn report_facts(&self, object: &ObjectRecord) -> Result<Option<ReportFacts>, ImageError> {
         self.0.report_facts(object).map_err(failed)
     }

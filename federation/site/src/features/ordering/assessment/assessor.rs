@@ -161,7 +161,8 @@ impl Assessor {
         let (items, settings) = (self.standards.catalogue()?, self.standards.settings()?);
         let day = Day::parse(&study.description.study_date);
         let years = self.identities.particulars(study)?.years();
-        let evident_origin = self.evident_origin(study, &inspection.device)?;
+        let scanner = self.scanner_of(study, &inspection, &mut batch)?;
+        let evident_origin = self.evident_origin(study, &scanner)?;
 
         let _writing = self.catalogue.lock();
         if catalogue::study(self.catalogue.view(), uid)?.as_ref() != Some(study) {
@@ -190,7 +191,7 @@ impl Assessor {
             self.put_origin(&mut batch, uid, origin.as_ref());
         }
         if outside.is_none() && (has_new_origin || before.is_none()) {
-            self.revisit_namesakes(&mut batch, study, &after.inspection.device, origin.is_some())?;
+            self.revisit_namesakes(&mut batch, study, &scanner, origin.is_some())?;
         }
         if before.as_ref() != Some(&after) || has_new_origin {
             ASSESSMENTS.put(&self.store, &mut batch, uid, &after);

@@ -19,6 +19,7 @@ mod publishing;
 mod record;
 mod remapping;
 mod review;
+mod scanners;
 mod sharing;
 mod standards;
 mod worker;

@@ -12,6 +12,7 @@ use tessera_consensus::SiteId;
 
 use super::Assessor;
 use super::origins::{self, Basis, ORIGIN_DECISIONS, Origin, source_of};
+use super::scanners::Scanner;
 use crate::Result;
 use crate::catalogue::{self, StudyRecord, annotations, corrections};
 
@@ -24,7 +25,7 @@ const NEARBY_STUDIES_MAX: usize = 5_000;
 /// A study whose images do not state its site's name.
 struct Stranger<'a> {
     study: &'a StudyRecord,
-    device: &'a str,
+    scanner: &'a Scanner,
     day: Day,
     name: InstitutionName,
     /// The name is another member's.
@@ -46,16 +47,15 @@ fn can_show_origin(study: &StudyRecord) -> bool {
 }
 
 impl Assessor {
-    /// `None` if nothing shows that the study is from outside, or if a person has decided on it. `device` is that of
-    /// its inspection.
-    pub(super) fn evident_origin(&self, study: &StudyRecord, device: &str) -> Result<Option<Origin>> {
+    /// `None` if nothing shows that the study is from outside, or if a person has decided on it.
+    pub(super) fn evident_origin(&self, study: &StudyRecord, scanner: &Scanner) -> Result<Option<Origin>> {
         if ORIGIN_DECISIONS.contains(&self.store, &study.description.study)? {
             return Ok(None);
         }
         if self.was_uploaded(study)? {
             return Origin::of(study, Basis::Uploaded).map(Some);
         }
-        if can_show_origin(study) && self.has_foreign_source(study, device)? {
+        if can_show_origin(study) && self.has_foreign_source(study, scanner)? {
             return Origin::of(study, Basis::Inferred).map(Some);
         }
         Ok(None)
@@ -78,7 +78,7 @@ impl Assessor {
         Ok(false)
     }
 
-    fn has_foreign_source(&self, study: &StudyRecord, device: &str) -> Result<bool> {
+    fn has_foreign_source(&self, study: &StudyRecord, scanner: &Scanner) -> Result<bool> {
         let stated = InstitutionName::of(&study.description.institution);
         let name = source_of(study);
         let offset_hours = self.standards.settings()?.value.utc_offset_hours;
@@ -89,7 +89,7 @@ impl Assessor {
         let own_names = [declared, self.ledger.site_name(&site)].map(|own| InstitutionName::of(&own)).to_vec();
         let has_origin = |basis: Basis| -> Result<bool> {
             for origin in self.origins_named(&site, &name, basis)? {
-                if !self.is_from_other_scanner(&origin?.study, study, device)? {
+                if !self.is_from_other_scanner(&origin?.study, scanner)? {
                     return Ok(true);
                 }
             }
@@ -106,7 +106,7 @@ impl Assessor {
         // Another hospital may have the same device model, so only a name carries over from one disc to the next.
         let is_known_elsewhere = annotations::came_from_member(self.catalogue.view(), study)?
             || (stated.is_particular() && (has_origin(Basis::Uploaded)? || has_origin(Basis::DecidedOutside)?));
-        let stranger = Stranger { study, device, day, name: name.clone(), is_members, own_names, offset_hours };
+        let stranger = Stranger { study, scanner, day, name: name.clone(), is_members, own_names, offset_hours };
         if self.usage_of(&stranger, is_known_elsewhere, NEAREST_STUDIES)?.is_own_device() {
             return Ok(false);
         }
@@ -153,7 +153,7 @@ impl Assessor {
         if !is_comparable || *uid == study.description.study || catalogue::is_uploaded(other) {
             return Ok(());
         }
-        if source_of(other) != tally.stranger.name || self.is_from_other_scanner(uid, study, tally.stranger.device)? {
+        if source_of(other) != tally.stranger.name || self.is_from_other_scanner(uid, tally.stranger.scanner)? {
             tally.add_other(other);
         } else if origins::stored(&self.store, uid)?.is_none_or(|origin| origin.basis == Basis::Inferred) {
             tally.add_namesake(other);

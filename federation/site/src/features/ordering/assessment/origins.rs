@@ -11,6 +11,7 @@ use tessera_consensus::wire::encode;
 use tessera_storage::engine::Batch;
 
 use super::Assessor;
+use super::scanners::Scanner;
 use crate::Result;
 use crate::catalogue::{self, StudyRecord};
 use crate::store::{Ordered, OwnStudy, Store, tables};
@@ -149,22 +150,12 @@ impl Assessor {
         STUDY_ORIGINS.set(&self.store, batch, uid, origin);
     }
 
-    /// Whether the study `other` is known to be from another scanner than `study`, whose images name no institution.
-    /// Many hospitals have the same model, and `device` tells them apart by the station's name.
-    pub(super) fn is_from_other_scanner(&self, other: &str, study: &StudyRecord, device: &str) -> Result<bool> {
-        if device.is_empty() || InstitutionName::of(&study.description.institution).is_particular() {
-            return Ok(false);
-        }
-        let known = self.get(other)?.map(|assessment| assessment.inspection.device);
-        Ok(known.is_some_and(|known| !known.is_empty() && known != device))
-    }
-
     /// Queues the studies that were taken for outside ones by the source which this own study has too.
     pub(super) fn revisit_namesakes(
         &self,
         batch: &mut Batch,
         own: &StudyRecord,
-        device: &str,
+        scanner: &Scanner,
         is_decided: bool,
     ) -> Result<()> {
         let name = source_of(own);
@@ -174,7 +165,7 @@ impl Assessor {
             let days_apart = day.zip(namesake.day).map(|(own, other)| own.since(other).abs());
             let is_near = days_apart.is_some_and(|days| days <= super::origin_evidence::NEARBY_DAYS);
             let is_affected = (is_decided || is_near) && namesake.study != own.description.study;
-            if is_affected && !self.is_from_other_scanner(&namesake.study, own, device)? {
+            if is_affected && !self.is_from_other_scanner(&namesake.study, scanner)? {
                 catalogue::mark_changed(batch, &namesake.study);
             }
         }
