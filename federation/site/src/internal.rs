@@ -23,6 +23,7 @@ use crate::features::follow_ups::Listed;
 pub use crate::features::follow_ups::quotes::FollowUpGists;
 pub use crate::features::history::watch::has_new_own_study;
 pub use crate::features::leases::{LEASE_MS, Leases, LookKind, Opened, Opening};
+pub use crate::features::missing_reports::{MissingReports, ReportFate};
 pub use crate::features::orders::authorship::{Answer, Author, Limit, NewAnswers, Save};
 pub use crate::features::orders::conditions::conditions_of;
 pub use crate::features::orders::order::awaits_first_check;
@@ -100,6 +101,20 @@ pub async fn note_referral_read(site: &Site, caller: &Caller, id: &str, known: O
 pub async fn note_reports_read(site: &Site, caller: &Caller, study: &str, sops: &[String]) -> Result<()> {
     site.exchange.consultations.cases.note_reports_read(caller, study, sops).await?;
     site.exchange.referrals.note_report_read(caller, study).await
+}
+
+pub fn missing_reports(site: &Site) -> MissingReports {
+    MissingReports {
+        assessor: site.quality.assessor.clone(),
+        registrations: site.registration.registrations.clone(),
+        cases: site.base.consultations.clone(),
+        keys: site.base.keys.clone(),
+        audit: site.users.audit.clone(),
+        config: site.base.config.clone(),
+        catalogue: site.base.catalogue.clone(),
+        store: site.base.store.clone(),
+        ledger: site.base.ledger.clone(),
+    }
 }
 
 pub fn export_refusals(site: &Site) -> ExportRefusals {

@@ -2,6 +2,7 @@
 
 pub use crate::booking_list::{BookingListApi, BookingListView, BookingView};
 pub use crate::looks::{AccessReview, LookApi, LookConfirmation, SelfDeclaredAccess, UnusualVolume};
+pub use crate::missing_reports::{MissingReport, MissingReportApi, MissingReportCause};
 pub use crate::order_meaning::{OrderMeaningApi, PromptMeaning};
 pub use crate::origins::{NewOrigin, OUTSIDE_ITEM, OriginApi};
 pub use crate::report_advice::{AdviceCheck, AdviceChoice, AdviceReview, ReportAdviceApi, ReviewedAdvice};

@@ -53,6 +53,7 @@ pub mod meetings;
 pub mod membership;
 pub mod merges;
 pub mod message;
+mod missing_reports;
 pub mod monthly_reports;
 pub mod namesakes;
 pub mod off_site;

@@ -32,7 +32,7 @@ const API: &[(&str, &str)] = &[
         IMAGES,
         "GET /media/{study}, GET /media/{study}/sheets, GET /media-key, \
          POST /fetches, GET /fetches/{study}, POST /patients/restricted-studies, POST /reports/search, GET /transfers, \
-         POST /patients/restricted-studies/pages, \
+         POST /patients/restricted-studies/pages, GET /missing-reports/{study}, \
          POST /transfers, GET /transfers/{id}, POST /transfers/{id}/cancel, POST /transfers/{id}/retry",
     ),
     ("physician radiologist registrar token", "POST /encounters, POST /encounters/search, DELETE /encounters/{id}"),

@@ -16,7 +16,7 @@ const OPEN: &str = "GET /session, POST /session, DELETE /session, GET /session/o
     POST /session/activity, POST /session/code, POST /session/warning, POST /changes, POST /alarm, GET /alarm/ticket, \
     POST /intake/patients, POST /intake/visits, POST /intake/orders, POST /intake/reports, POST /captures, \
     GET /sites, GET /people, GET /recognition/catalogue, GET /patients/today, POST /patients/search, \
-    POST /patients/history/changes, POST /look-confirmations, \
+    POST /patients/history/changes, POST /look-confirmations, GET /missing-reports/{study}, \
     POST /patients/history, POST /reports/search, POST /fetches, GET /fetches/{study}, GET /laboratory/studies/{study}, \
     POST /screenings/search, POST /screenings/patient, GET /screenings/{id}, PUT /screenings/{id}/answers, \
     PUT /screenings/{id}/contrast, POST /screenings/{id}/versions, POST /screenings/questions, \

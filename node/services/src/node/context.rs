@@ -112,6 +112,7 @@ fn reading_operations() -> Vec<Vec<Operation<Context>>> {
         <Operations as api::quality::QualityApi>::operations(),
         <Operations as api::internal::OriginApi>::operations(),
         <Context as api::quality::ReportApi>::operations(),
+        <Operations as api::internal::MissingReportApi>::operations(),
         <Operations as api::quality::PeerReviewApi>::operations(),
     ]
 }

@@ -24,6 +24,7 @@ mod indicators;
 mod laboratory;
 mod lookup_budget;
 mod mapping;
+mod missing_reports;
 mod namesakes;
 pub(crate) mod order_meaning;
 mod oversight;

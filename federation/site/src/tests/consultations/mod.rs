@@ -21,6 +21,7 @@ mod lateness;
 mod linkability;
 pub(super) mod marks;
 mod meetings;
+mod missing_reports;
 mod outlines;
 mod pins;
 mod pool;

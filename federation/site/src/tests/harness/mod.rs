@@ -38,6 +38,7 @@ use tessera_storage::engine::Batch;
 
 pub use access::STUDY;
 pub use assessed::{EXAMINED, examined};
+pub use backups::Backup;
 pub use executor::{Executor, START};
 pub use fixtures::{identifier, image, image_of, object, patient, study_of, treatment_at_b};
 pub use founding::{FRESHNESS_LIMIT_MS, site_id};

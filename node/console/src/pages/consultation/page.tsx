@@ -12,6 +12,7 @@ import { useRoute } from '../../route';
 import { useSession } from '../../session/state';
 import { NewerStudy } from '../patients/newer';
 import { ReferFromCase } from '../referrals/request';
+import { LostReport } from '../reports/missing';
 import { AlgorithmCard } from '../algorithms/results';
 import { TeachFromCase } from '../teaching/adding';
 import { Interruption } from './banner';
@@ -137,6 +138,7 @@ function CaseView({ of }: { of: Case }) {
         {of.summary.alerts.includes('critical-undelivered') && <Notice type="error" title={withContacts(t('criticalUndelivered'), [of.summary.requester.site])} />}
         <CriticalFindings of={of} />
         <Doubt of={of} />
+        {!of.reports.some(report => report.signer) && <LostReport study={of.studies[0]!.study_uid} isReader={isAssigned || isRadiologist} />}
         <MaterialWanted of={of} />
         <News of={of} />
         <MinutesAfterSigning record={meeting.record} />

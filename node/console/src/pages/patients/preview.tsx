@@ -55,7 +55,7 @@ export function StudyPreview({ study, preview, onShow }: Props & { onShow: (othe
         </>
       ) : !reports || (preview.isHolderOff && !reports.length) ? !error && <Spin /> : (
         <div className="preview">
-          <StudyReports reports={reports} />
+          <StudyReports study={study.study_uid} reports={reports} />
           {!error && <Thumbnails study={study} preview={preview} />}
         </div>
       )}

@@ -7,11 +7,13 @@ import { Notice } from '../../components/feedback';
 import { ActionForm, TextField } from '../../components/form';
 import { type Examination, ReportView } from '../../components/report';
 import { useText } from '../../i18n';
+import { NoReport } from './missing';
 
 type Report = Schema['Report'];
 type Withdraw = (report: string, reason: string) => Promise<void>;
 
 interface Props {
+  study: string;
   reports: Report[];
   /** Left out where it stands right above. */
   examination?: Examination;
@@ -21,12 +23,12 @@ interface Props {
 /** The fixed type keeps a browser from treating another hospital's file as a page of this origin. */
 export const pdfOf = (base64: string) => new Blob([Uint8Array.from(atob(base64), it => it.charCodeAt(0))], { type: 'application/pdf' });
 
-export function StudyReports({ reports, examination, withdraw }: Props) {
+export function StudyReports({ study, reports, examination, withdraw }: Props) {
   const { t } = useText();
   const issues = new Set(reports.filter(report => report.standing === 'current').map(report => report.title + report.time));
   return (
     <div className="stack tight">
-      {!reports.length && <Notice type="info" title={t('noReport')} />}
+      {!reports.length && <NoReport study={study} />}
       {issues.size > 1 && <Notice type="info" title={t('severalReports')} />}
       {withFiles(reports).map(({ report, files }) => <StoredReport key={report.sop_instance_uid} {...{ report, files, examination, withdraw }} />)}
     </div>
@@ -41,7 +43,7 @@ export function Standing({ of: { standing } }: { of: Report }) {
   return <span className="tag alarm">{t(labels[standing])}</span>;
 }
 
-function StoredReport({ report, files, examination, withdraw }: Omit<Props, 'reports'> & { report: Report; files: Report[] }) {
+function StoredReport({ report, files, examination, withdraw }: Omit<Props, 'study' | 'reports'> & { report: Report; files: Report[] }) {
   const { t } = useText();
   const text = report.format === 'text' ? report.text ?? '' : '';
   const sections = useMemo(() => sectionsOf(text), [text]);

@@ -88,7 +88,7 @@ export function ReportReading({ examination, query: first, isOwn, notice, prepar
       {isWithdrawn && <Notice type="info" title={t('reportWithdrawnDone')} />}
       {closed && <Notice type="error" title={t('reportClosed')} lines={[term('closed', closed)]} />}
       {isUnchecked && <Notice type="warning" title={t('reportUnchecked')} />}
-      {!closed && reports && <StudyReports reports={reports} examination={examination} withdraw={isOwn && may('reports') ? withdraw : undefined} />}
+      {!closed && reports && <StudyReports study={first.study} reports={reports} examination={examination} withdraw={isOwn && may('reports') ? withdraw : undefined} />}
     </div>
   );
 }

@@ -27,7 +27,7 @@ fn of_api(method: &str, path: &[&str]) -> Work {
         ("POST", ["screenings", _] | ["screenings", _, "versions"]) | ("GET" | "PUT", ["screenings", ..]) => {
             Work::Viewing
         }
-        ("POST", ["look-confirmations"]) => Work::Viewing,
+        ("POST", ["look-confirmations"]) | ("GET", ["missing-reports", _]) => Work::Viewing,
         ("GET", ["critical-findings"]) | ("POST", ["patients", "history", "changes"]) => Work::Viewing,
         ("GET", ["critical-findings", "doctors" | "unopened"]) | ("POST", ["critical-findings", _, "opening"]) => {
             Work::Viewing

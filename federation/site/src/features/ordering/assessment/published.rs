@@ -17,6 +17,11 @@ use tessera_federation::wire::v2::{ASSESSMENTS_MAX, AssessmentDetails, DecisionD
 use crate::Result;
 use crate::ledger::{Ledger, PrunedEntries};
 
+pub(crate) struct DatedAssessment {
+    pub assessed: Assessed,
+    pub published_at: UnixMillis,
+}
+
 pub struct Published {
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) pruned: Arc<PrunedEntries>,
@@ -59,9 +64,19 @@ impl Published {
     }
 
     pub(crate) fn assessment_before(&self, study: &FoundStudy, time: UnixMillis) -> Result<Option<Assessed>> {
+        Ok(self.dated_assessment_before(study, time)?.map(|dated| dated.assessed))
+    }
+
+    pub(crate) fn dated_assessment_before(
+        &self,
+        study: &FoundStudy,
+        time: UnixMillis,
+    ) -> Result<Option<DatedAssessment>> {
         for index in self.assessments(&study.place.tag)?.into_iter().rev() {
-            if self.ledger.leaf(index)?.time < time {
-                return self.assessment_in(index, &study.details.salt);
+            let published_at = self.ledger.leaf(index)?.time;
+            if published_at < time {
+                let assessed = self.assessment_in(index, &study.details.salt)?;
+                return Ok(assessed.map(|assessed| DatedAssessment { assessed, published_at }));
             }
         }
         Ok(None)

@@ -1,0 +1,128 @@
+//! What doctors learn of a report that was withdrawn, or lost in a restore.
+
+use tessera_clinical::consultation::Service;
+use tessera_policy::{Role, VisibilityClass};
+
+use super::{Alliance, CHEST, HEAD, MINUTE_MS, new_case, scan};
+use crate::Caller;
+use crate::features::consultation::report_uids;
+use crate::features::sensitivity::Class;
+use crate::internal::{ReportFate, missing_reports};
+use crate::tests::harness::{Backup, CLINIC, ok, site_id};
+
+const STAFF: &str = "head,H,associate-chief,township,1A,permanent,permanent,chest,2";
+
+impl Alliance {
+    fn with_own_reader() -> Self {
+        let alliance = Self::new();
+        alliance.enrol(CLINIC, STAFF);
+        alliance.publish(CLINIC);
+        alliance
+    }
+
+    fn begin_reading(&self, study: &str) -> String {
+        let (service, caller) = self.user("head");
+        ok(service.read_own(&caller, study)).id().to_string()
+    }
+
+    fn sign_and_publish(&self, id: &str) {
+        self.read("head", id);
+        self[CLINIC].file_reports(true);
+        self.executor.advance(10 * MINUTE_MS);
+        self.publish(CLINIC);
+    }
+
+    fn roll_back(&mut self, backup: &Backup) {
+        self.executor.advance(MINUTE_MS);
+        self.world.restore_from(CLINIC, backup);
+        self.journal(CLINIC);
+        self[CLINIC].confirm_restrictions();
+        self.publish(CLINIC);
+    }
+
+    fn fate_told(&self, caller: &Caller, study: &str) -> &'static str {
+        match missing_reports(&self[CLINIC]).fate(caller, study).unwrap() {
+            Some(ReportFate::Withdrawn) => "withdrawn",
+            Some(ReportFate::Lost(_)) => "lost",
+            Some(ReportFate::PossiblyLost(_)) => "possibly lost",
+            None => "",
+        }
+    }
+
+    fn fate(&self, study: &str) -> &'static str {
+        self.fate_told(&self.user("doctor").1, study)
+    }
+}
+
+#[test]
+fn a_lost_report_is_told_until_it_is_signed_again() {
+    let mut alliance = Alliance::with_own_reader();
+    let id = alliance.begin_reading(CHEST);
+    let backup = alliance.backup_of(CLINIC);
+    alliance.sign_and_publish(&id);
+    alliance.roll_back(&backup);
+    assert_eq!([CHEST, HEAD].map(|study| alliance.fate(study)), ["lost", ""]);
+    let stranger = Caller { site: site_id("village"), ..alliance[CLINIC].signed_in("nurse", Role::Nurse) };
+    assert_eq!(alliance.fate_told(&stranger, CHEST), "");
+
+    alliance[CLINIC].store_quiet(scan(CHEST, 2, "胸部CT平扫"));
+    alliance.publish(CLINIC);
+    assert_eq!(alliance.fate(CHEST), "lost", "also once the study is published without it");
+    alliance.read("head", &id);
+    assert_eq!(alliance.fate(CHEST), "");
+}
+
+#[test]
+fn a_study_that_is_sent_again_shows_the_loss_of_its_report() {
+    const LATER: &str = "1.2.77";
+    let mut alliance = Alliance::with_own_reader();
+    let backup = alliance.backup_of(CLINIC);
+    let send = |alliance: &Alliance| {
+        alliance[CLINIC].store_quiet(scan(LATER, 1, "胸部CT平扫"));
+        alliance.publish(CLINIC);
+        alliance.publish(CLINIC);
+    };
+    send(&alliance);
+    alliance.sign_and_publish(&alliance.begin_reading(LATER));
+    alliance.roll_back(&backup);
+    send(&alliance);
+    assert_eq!(alliance.fate(LATER), "lost");
+}
+
+#[test]
+fn without_the_ledgers_proof_only_a_case_that_is_read_here_is_in_doubt() {
+    let mut alliance = Alliance::with_own_reader();
+    let hidden = Some(Class { visibility: VisibilityClass::Hidden, ..Class::default() });
+    ok(alliance[CLINIC].access.sensitivity.set_override(&alliance[CLINIC].caller(), CHEST, hidden, "asked"));
+    let id = alliance.begin_reading(CHEST);
+    alliance.request(new_case(HEAD, Service::Difficult)).unwrap();
+    let backup = alliance.backup_of(CLINIC);
+    alliance.sign_and_publish(&id);
+    alliance.roll_back(&backup);
+    assert_eq!([CHEST, HEAD].map(|study| alliance.fate(study)), ["possibly lost", ""]);
+}
+
+#[test]
+fn a_report_that_was_withdrawn_is_not_lost() {
+    for is_before_restore in [true, false] {
+        let mut alliance = Alliance::with_own_reader();
+        let id = alliance.begin_reading(CHEST);
+        alliance.sign_and_publish(&id);
+        let backup = alliance.backup_of(CLINIC);
+        let withdraw = |alliance: &Alliance| {
+            let (_, report) = report_uids(id.parse().unwrap(), 1);
+            ok(alliance[CLINIC].reports.withdraw(&alliance[CLINIC].caller(), CHEST, &report, "wrong side"));
+            alliance.executor.advance(10 * MINUTE_MS);
+            alliance.publish(CLINIC);
+            alliance.journal(CLINIC);
+        };
+        if is_before_restore {
+            withdraw(&alliance);
+        }
+        alliance.roll_back(&backup);
+        if !is_before_restore {
+            withdraw(&alliance);
+        }
+        assert_eq!(alliance.fate(CHEST), "withdrawn", "{is_before_restore}");
+    }
+}
