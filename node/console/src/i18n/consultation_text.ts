@@ -6,6 +6,11 @@ export const CONSULTATION_TEXT = {
   criticalStudyChanged: ['The study has changed: check the patient', '检查已变更，请核对患者'],
   caseMoved: ['The study belongs to another patient, not to {from}', '该检查不属于 {from}，已改归其他患者'],
   caseMovedTo: ['The study now belongs to {name} ({id}), not to {from}', '该检查已改归 {name}（{id}），不属于 {from}'],
+  caseStudyLeft: ['The study was withdrawn from this case, so the case cannot be continued', '检查已从本申请中撤回，本申请不能继续办理'],
+  caseStudyLeftHelp: [
+    "If it was moved to another patient and back, its signed report is valid again. Open the images from the patient's page, and make a new request for any further reading.",
+    '如检查曾改归其他患者、现已改回，已签发的报告恢复有效。请从患者页面查看影像；如需再次阅片，请重新申请。',
+  ],
   caseInDoubt: ["The patient's identity is under review. The images may be another person's.", '患者身份待核实，图像可能不属于该患者。'],
   caseConfirmed: ['A clinician of the requesting hospital confirmed the patient, and sent the study without priors.', '申请医院的医师已确认患者并送出本检查，未附既往检查。'],
   heldReadings: ["Not sent for hosted reading: the patient's identity is under review", '以下检查因患者身份待核实，尚未送出托管阅片'],

@@ -4,6 +4,22 @@ use super::*;
 use crate::catalogue::quarantine::Justification;
 use crate::catalogue::{self, ObjectRecord};
 use crate::features::consultation::{List, Phase};
+use crate::features::identity::{Attributes, IdentityAction, IdentityDecision};
+
+impl Alliance {
+    /// Moves one of the clinic's studies without its reports.
+    pub(super) fn move_study_to(&self, study: &str, patient_id: &str) {
+        let action = IdentityAction::Move {
+            study: study.into(),
+            patient_id: patient_id.into(),
+            issuer: None,
+            attributes: Attributes::default(),
+        };
+        let decision = IdentityDecision { action, reason: "选错".into() };
+        ok(self[CLINIC].identity.review.decide(&self[CLINIC].caller(), decision, Arc::new(drop)));
+        settle_correction(self);
+    }
+}
 
 /// Replaces a study's objects as a correction does, and lets the registrar withdraw and renew its record.
 fn correct(alliance: &Alliance, study: &str, change: fn(&mut Description)) {
@@ -14,6 +30,10 @@ fn correct(alliance: &Alliance, study: &str, change: fn(&mut Description)) {
     archive
         .replace_objects(&originals, &copies, &Justification::new("desk", "a typing error").unwrap(), alliance.now().0)
         .unwrap();
+    settle_correction(alliance);
+}
+
+fn settle_correction(alliance: &Alliance) {
     alliance.executor.advance(MINUTE_MS);
     for _ in 0..4 {
         alliance[CLINIC].register_quiet();

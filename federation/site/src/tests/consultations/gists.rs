@@ -182,6 +182,19 @@ fn a_moved_studys_finding_and_kept_report_are_on_the_row_of_its_present_patient(
 }
 
 #[test]
+fn a_report_is_on_its_rows_again_when_its_study_is_moved_back() {
+    let alliance = Alliance::new();
+    let id = alliance.reported(CHEST, CANCER);
+    for (patient_id, expected) in [("2", None), ("1", Some(CANCER))] {
+        alliance.move_study_to(CHEST, patient_id);
+        assert_eq!(alliance.quote(&id).as_deref(), expected);
+        assert_eq!(alliance.todays_quote(Role::Physician).as_deref(), expected);
+        assert_eq!(alliance.at(CLINIC).are_reported(&[CHEST.to_owned()]).unwrap(), expected.is_some());
+        assert!(alliance.fetch("chest", &id, CHEST).is_err(), "the expert's access stays closed");
+    }
+}
+
+#[test]
 fn a_report_is_new_for_its_doctor_until_they_have_read_it_anywhere() {
     let mut alliance = Alliance::new();
     alliance.add_physician(CLINIC, "doctor");

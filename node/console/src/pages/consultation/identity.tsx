@@ -62,7 +62,10 @@ export function Doubt({ of }: { of: Case }) {
   const { t } = useText();
   const move = useMove()(of.summary);
   if (move) return <Notice type="error" title={move} />;
-  if (of.identity === 'undoubted') return null;
+  if (of.identity === 'undoubted') {
+    const isWithdrawn = of.outgoing && of.studies[0]?.withdrawn;
+    return isWithdrawn ? <Notice type="info" title={t('caseStudyLeft')} lines={[t('caseStudyLeftHelp')]} /> : null;
+  }
   const isWaiting = of.outgoing && of.summary.state === 'unassigned';
   const more = of.identity === 'confirmed' ? [t('caseConfirmed')] : isWaiting ? [t('heldReadingsHelp')] : [];
   return <Notice type="warning" title={t('caseInDoubt')} lines={more} />;

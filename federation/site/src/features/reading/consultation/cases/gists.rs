@@ -81,7 +81,7 @@ impl Cases {
 
     fn may_describe(&self, caller: &Caller, case: &Case) -> Result<bool> {
         let state = &case.state;
-        let is_void = state.is_moved || state.study().source == Source::Withdrawn;
+        let is_void = state.is_moved || (!case.is_own() && state.study().source == Source::Withdrawn);
         if !may_read_gists(caller) || is_void || self.must_wait(caller, case) || self.has_sensitive_study(case)? {
             return Ok(false);
         }
@@ -89,7 +89,7 @@ impl Cases {
             return Ok(state.identity != Identity::InDoubt);
         }
         let is_doubted = state.identity != Identity::Confirmed && self.is_in_doubt(state.study().uid.as_str())?;
-        Ok(!is_doubted && self.study_of(case)?.is_some())
+        Ok(!is_doubted && self.reported_study(case)?.is_some())
     }
 
     fn signed_gist(&self, case: &Case) -> Result<Option<Gist>> {
@@ -207,8 +207,11 @@ impl Cases {
         let mut found = Vec::new();
         let mut of_cases = Vec::new();
         for case in self.book.with_study(uid)?.iter().filter(|case| case.state.study().uid.as_str() == uid) {
-            // A move ends the case for good, but its findings and its kept reports stay with the study.
-            if case.is_requested_by(caller) && self.study_of(case)?.is_none() && !self.has_sensitive_study(case)? {
+            // The case is another patient's, but its findings and its kept reports stay with the study.
+            if case.is_requested_by(caller)
+                && self.reported_study(case)?.is_none()
+                && !self.has_sensitive_study(case)?
+            {
                 critical.extend(case.state.critical.iter().map(|finding| finding.name.clone()));
                 continue;
             }

@@ -149,13 +149,29 @@ impl Cases {
         Ok(study.filter(|_| stands))
     }
 
+    /// The study that an own case's reports apply to. Unlike [`Self::study_of`], it returns when a move is undone:
+    /// the withdrawal ends the case's access for good, but the reports are the patient's again. Open nothing with it.
+    pub(crate) fn reported_study(&self, case: &Case) -> Result<Option<StudyRecord>> {
+        let main = case.state.study();
+        if main.source != Source::Withdrawn {
+            return self.study_of(case);
+        }
+        // After a restore, the log may know of a correction that the catalogue still lacks.
+        if !case.is_own() || case.state.is_moved || self.store.may_lack_restrictions() {
+            return Ok(None);
+        }
+        let study = catalogue::study(self.catalogue.view(), main.uid.as_str())?;
+        let is_back = self.why_void(case, main)?.is_none();
+        Ok(study.filter(|_| is_back))
+    }
+
     /// Whether there are studies, and each has a signed report that is neither withdrawn nor void. It may block.
     pub fn are_reported(&self, studies: &[String]) -> Result<bool> {
         for uid in studies {
             let mut is_reported = false;
             for case in self.book.with_study(uid)? {
                 is_reported |= case.state.signed().is_some_and(|it| !it.is_withdrawn)
-                    && self.study_of(&case)?.is_some_and(|it| it.description.study == *uid);
+                    && self.reported_study(&case)?.is_some_and(|study| study.description.study == *uid);
             }
             if !is_reported {
                 return Ok(false);

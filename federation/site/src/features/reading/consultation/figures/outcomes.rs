@@ -245,7 +245,7 @@ impl CaseFigures {
             let mut reviewed = Vec::<(UnixMillis, OutcomeGroup)>::new();
             for case in self.book.with_study(&uid)? {
                 let state = &case.state;
-                if state.study().uid.as_str() == uid && self.cases.study_of(&case)?.is_some() {
+                if state.study().uid.as_str() == uid && self.cases.reported_study(&case)?.is_some() {
                     let earlier = state.reports.iter().filter(|it| it.at <= review.at);
                     reviewed
                         .extend(earlier.filter_map(|it| Some((it.at, OutcomeGroup::of(state, it.signer.as_ref()?)))));

@@ -115,7 +115,7 @@ impl ReportData {
         if judged.by.is_some() {
             return Ok(FINAL_DIAGNOSES.get(&self.store, &case.id())?.filter(|it| it.0 == judged.at).map(|it| it.1));
         }
-        let Some(study) = self.cases.study_of(case)? else { return Ok(None) };
+        let Some(study) = self.cases.reported_study(case)? else { return Ok(None) };
         Ok(self.cases.laboratory.review_of(&study)?.filter(|it| it.at == judged.at).map(|it| it.conclusion.value))
     }
 }

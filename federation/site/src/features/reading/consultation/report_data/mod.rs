@@ -33,7 +33,7 @@ impl ReportData {
     /// Whether a case's study is still its patient's. Another node knows what the owner has logged.
     fn stands(&self, case: &Case) -> Result<bool> {
         if case.is_own() {
-            return Ok(self.cases.study_of(case)?.is_some());
+            return Ok(self.cases.reported_study(case)?.is_some());
         }
         Ok(!case.state.is_moved && case.state.study().source != Source::Withdrawn)
     }
