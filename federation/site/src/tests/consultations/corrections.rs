@@ -71,3 +71,18 @@ fn a_hosted_study_that_moves_to_another_patient_is_requested_again() {
     let takes_filing = |case: &Arc<Case>| alliance.at(CLINIC).study_of(case).unwrap().is_some();
     assert_eq!(Vec::from_iter(cases.iter().map(takes_filing)), [true, false]);
 }
+
+#[test]
+fn an_unread_hosted_study_that_is_moved_back_is_requested_again() {
+    let alliance = Alliance::new();
+    let text = "[[hosting]]\nprovider = 'hospital-b'\nmode = 'whole'\nresponsible = 'doctor'";
+    alliance.propose(CLINIC, PolicyDocument::Hosting, text).map(drop).unwrap();
+    alliance[CLINIC].store_at(alliance[CLINIC].site_id().as_str(), scan("1.2.7", 1, "胸部CT平扫"), alliance.now().0);
+    alliance.pass(1);
+    for patient_id in ["99", "1"] {
+        alliance.move_study_to("1.2.7", patient_id);
+        let cases = alliance.at(CLINIC).book.with_study("1.2.7").unwrap();
+        let open = cases.iter().filter(|case| case.state.is_open);
+        assert_eq!(Vec::from_iter(open.map(|case| case.state.patient.id.as_str())), [patient_id]);
+    }
+}

@@ -13,8 +13,8 @@ use crate::catalogue::copies::Closed;
 use crate::catalogue::{self, Phase, StudyRecord, declared};
 use crate::features::consultation::log::writer::Change;
 use crate::features::consultation::result_queue::Restatement;
-use crate::features::consultation::wire::{Event, StudyChange};
-use crate::features::consultation::{Filing, report_uids};
+use crate::features::consultation::wire::{Event, Source, StudyChange};
+use crate::features::consultation::{CaseState, Filing, report_uids};
 use crate::retry::{ROUND_PAUSE, Round, retry_on_error};
 
 /// A change is passed on once no object has arrived for this long.
@@ -26,6 +26,13 @@ const LATE_MS: u64 = 7 * crate::DAY_MS;
 /// If the PACS has lost half of this many studies of one day, it has purged that day.
 const PURGE_SAMPLE: usize = 16;
 const STUDIES_A_DAY_MAX: usize = 20_000;
+
+/// Whether a case spares a study another request. It does not if the study is only its prior, or was withdrawn from it
+/// before a report was signed.
+fn covers(case: &CaseState, uid: &str) -> bool {
+    let main = case.study();
+    main.uid.as_str() == uid && (main.source != Source::Withdrawn || case.signed().is_some())
+}
 
 impl Monitor {
     pub(crate) async fn run_studies(self: Arc<Self>) -> Result<()> {
@@ -87,9 +94,8 @@ impl Monitor {
         // A study that has moved to another patient is requested again.
         let mut unrequested = study.as_ref().filter(|_| !is_withdrawn);
         for (id, patient) in &watchers {
-            // Being another case's prior does not get a study its own report.
-            let is_main = self.book.get(id)?.is_none_or(|case| case.state.study().uid.as_str() == uid);
-            unrequested = unrequested.filter(|it| !is_main || it.patient != *patient);
+            let is_covered = self.book.get(id)?.is_none_or(|case| covers(&case.state, uid));
+            unrequested = unrequested.filter(|study| !is_covered || study.patient != *patient);
         }
         if let Some(study) = unrequested
             && self.requests.awaits_hosting(study)?
