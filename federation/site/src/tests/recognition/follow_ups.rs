@@ -1,10 +1,11 @@
 //! Hospital A's report on its CT of 20 May advises another, which hospital B performs on 28 May.
 
 use std::cell::Cell;
+use std::sync::Arc;
 
 use futures::future;
 use tessera_clinical::internal::Risk;
-use tessera_policy::VisibilityClass;
+use tessera_policy::{Role, VisibilityClass};
 
 use super::erase;
 use super::examinations::{
@@ -13,6 +14,8 @@ use super::examinations::{
 use crate::Result;
 use crate::catalogue::Description;
 use crate::features::follow_ups::{self, Lack, List, Listed};
+use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
+use crate::features::orders::{OrderChange, OrderDetails, OrderRequest};
 use crate::internal::follow_up_gists;
 use crate::tests::harness::{A, B, EXAMINED, HOUR_MS, World, error_code, examined, ok, paged, ready};
 
@@ -224,4 +227,57 @@ fn a_patient_is_reminded_once_by_day_and_not_after_the_examination() {
     assert!(take(&world, plan("2026-05-31", "13800000000")).unwrap());
     scan(&world);
     assert_eq!(texts_after(0, true), 0);
+}
+
+/// The HIS orders a chest CT with the accession number A7.
+fn order_by(world: &World, patient_id: &str, clinician: &str) {
+    world.add_physician(A, clinician);
+    let details = OrderDetails {
+        patient: PatientRecord { issuer: "TRIAL".into(), patient_id: patient_id.into(), ..PatientRecord::default() },
+        placer_number: format!("P-{patient_id}"),
+        accession: "A7".into(),
+        procedure_text: "胸部CT平扫".into(),
+        clinician: clinician.into(),
+        ..OrderDetails::default()
+    };
+    let request = OrderRequest {
+        change: OrderChange::New,
+        details,
+        study_uid: String::new(),
+        sent: String::new(),
+        prefetch_max: 0,
+    };
+    ok(world[A].orders.apply(&world[A].signed_in("HIS", Role::Service), &[request]));
+}
+
+#[test]
+fn a_moved_follow_up_has_its_present_patients_doctor_also_after_the_orders_have_expired() {
+    let world = World::with_study();
+    let node = &world[A];
+    ok(node.exchange.follow_ups.configure(&node.caller(), true, false));
+    order_by(&world, "1", "wang");
+    order_by(&world, "Z", "zhao");
+    let image = Description { accession: "A7".into(), ..chest(&world, EXAMINED) };
+    perform(&world, A, image.clone());
+    let report = world.report_on(A, image, "右肺结节，建议3个月后复查。");
+    let doctors = || {
+        rows(&world);
+        let tracked = follow_ups::of_study(&node.base.store, EXAMINED).unwrap();
+        Vec::from_iter(tracked.into_iter().map(|follow_up| follow_up.doctor))
+    };
+    assert_eq!(doctors(), ["wang"]);
+    for (patient_id, expected) in [("Z", "zhao"), ("1", "wang")] {
+        let action = IdentityAction::Move {
+            study: EXAMINED.into(),
+            patient_id: patient_id.into(),
+            issuer: None,
+            attributes: Attributes::default(),
+        };
+        let decision = IdentityDecision { action, reason: "wrong patient".into() };
+        ok(node.identity.review.decide_keeping(&node.caller(), decision, Some(vec![report.clone()]), Arc::new(drop)));
+        world.executor.advance(600_000);
+        world.publish(A);
+        assert_eq!(doctors(), [expected]);
+        wait(&world, 8);
+    }
 }

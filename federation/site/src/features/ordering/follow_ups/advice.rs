@@ -68,23 +68,27 @@ impl FollowUps {
 
     pub(super) fn update_study(&self, uid: &str) -> Result<()> {
         let has_any = !of_study(&self.store, uid)?.is_empty();
+        let was_tracked = has_any || !self.former_of(uid)?.is_empty();
         let Some(study) = catalogue::study(self.catalogue.view(), uid)?.filter(|it| it.fetched_from.is_none()) else {
-            return self.remove_all(uid);
+            return self.erase(uid);
         };
         let (since, today) = (self.settings(&study.site.parse()?)?.since, self.assessor.standards.today()?);
-        if since.is_none() && !has_any {
+        if since.is_none() && !was_tracked {
             return Ok(());
         }
         // A PACS that deletes an older study makes room, and takes no advice back.
         let is_routine = has_any && today.since(self.day_of(&study)?) > DELETION_DAYS_MAX;
-        if self.assessor.registrations.has_erasure_decision(uid)? || (!is_routine && self.is_withdrawn(&study)?) {
+        if self.assessor.registrations.has_erasure_decision(uid)? {
+            return self.erase(uid);
+        }
+        if !is_routine && self.is_withdrawn(&study)? {
             return self.remove_all(uid);
         }
         let (settings, images) = (self.assessor.standards.settings()?, &self.assessor.images);
         let mut reports = catalogue::objects_of(self.catalogue.view(), uid, None)?;
         reports.retain(|it| is_report(&it.description.sop_class));
         let newest = reports.iter().map(|it| settings.value.day_at(it.receipt.received_ms)).max();
-        if !has_any && newest < since.min(Some(today)) {
+        if !was_tracked && newest < since.min(Some(today)) {
             return Ok(());
         }
         let mut texts = Vec::new();
@@ -134,6 +138,11 @@ impl FollowUps {
         Ok(Day::parse(&study.description.study_date).unwrap_or(received))
     }
 
+    fn erase(&self, uid: &str) -> Result<()> {
+        self.remove_all(uid)?;
+        self.forget_former(uid)
+    }
+
     fn remove_all(&self, uid: &str) -> Result<()> {
         let _changing = lock(&self.changing);
         of_study(&self.store, uid)?.into_iter().try_for_each(|it| self.remove(it))
@@ -142,6 +151,7 @@ impl FollowUps {
     fn remove(&self, mut it: FollowUp) -> Result<()> {
         let mut batch = Batch::new();
         self.exempt(&mut batch, &mut it, None)?;
+        self.keep_if_moved(&mut batch, &it)?;
         note_for_referrer(&self.store, &mut batch, &it.study)?;
         FOLLOW_UPS.delete(&self.store, &mut batch, &it.key());
         self.messages.submit(batch).map(drop)
@@ -163,7 +173,7 @@ impl FollowUps {
         let (catalogue, own) = (standards.catalogue()?, self.assessor.get(uid)?.map(|it| it.summary().items));
         let _changing = lock(&self.changing);
         let stored = of_study(&self.store, uid)?;
-        let ids = ids_of(&all, &blank, &stored);
+        let ids = ids_of(&all, &blank, &[stored.clone(), self.former_of(uid)?].concat());
         let (mut kept, gone): (Vec<_>, Vec<_>) =
             stored.into_iter().partition(|old| old.site == blank.site && ids.contains(&old.id));
         gone.into_iter().try_for_each(|it| self.remove(it))?;
@@ -172,16 +182,27 @@ impl FollowUps {
             let old = kept.iter().find(|it| it.id == id).cloned();
             let is_backlog = since.is_some_and(|since| is_backlog(&advice, examined, since));
             let free = (0..ADVICE_MAX).find(|slot| !is_backlog && kept.iter().all(|it| it.slot != *slot));
-            let added = free.map(|slot| FollowUp { slot, id, window, ..blank.clone() });
-            let Some(mut new) = old.clone().or(added) else { continue };
+            let mut batch = Batch::new();
+            let mut new = match (&old, free) {
+                (Some(old), _) => old.clone(),
+                (None, Some(slot)) => self.resume_former(&mut batch, FollowUp { slot, id, window, ..blank.clone() })?,
+                (None, None) => continue,
+            };
+            // The present patient's order may have come after the move.
+            if new.doctor.is_empty() {
+                new.doctor.clone_from(&blank.doctor);
+            }
             let items = advice.items(&catalogue.value, own.as_deref().unwrap_or_default());
-            if old.is_none() || (!new.has_chosen_items && new.items != items) {
+            let has_other_items = !new.has_chosen_items && new.items != items;
+            if has_other_items {
                 new.items = items;
+            }
+            if old.is_none() || has_other_items {
                 self.schedule(&mut new)?;
             }
             (new.quote, new.examined) = (advice.quote, examined);
             if old.as_ref() != Some(&new) {
-                self.save(Batch::new(), &new)?;
+                self.save(batch, &new)?;
             }
             kept.push(new);
         }

@@ -5,11 +5,13 @@
 //! - `advice` derives a study's follow-ups from its current reports
 //! - `checks` looks for the examination, and `worker` repeats that when the ledger or the catalogue has news
 //! - `exemptions` tells the performing site, which then counts no needless repeat
+//! - `former` keeps those of a moved study, in case it is moved back
 //! - `lists`, `quotes` and `steps` serve the doctors, and `reminders` the patients
 
 mod advice;
 mod checks;
 mod exemptions;
+pub(crate) mod former;
 mod lists;
 pub(crate) mod quotes;
 mod record;

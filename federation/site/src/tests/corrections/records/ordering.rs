@@ -199,6 +199,12 @@ fn follow_ups(scene: &mut Scene) -> Vec<Probe> {
         scene.report_on(A, image, "建议1个月后复查。");
     }
     track(scene);
+    let store = &scene[A].base.store;
+    let mut former = crate::features::follow_ups::of_study(store, EXAMINED).unwrap();
+    for follow_up in &mut former {
+        follow_up.id.push('0');
+    }
+    crate::features::follow_ups::former::FORMER_FOLLOW_UPS.write(store, EXAMINED, &former).unwrap();
     Vec::new()
 }
 
