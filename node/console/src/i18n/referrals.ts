@@ -14,6 +14,11 @@ export const REFERRAL_TEXT = {
   referralTo: ['Receiving hospital', '接收医院'],
   referralWanted: ['Department or examination', '转入科室或检查项目'],
   referralReason: ['Condition and reason', '病情及转诊原因'],
+  referralReasonOutdated: [
+    "The reason was written before this change, and may quote findings that are not this patient's.",
+    '转诊原因填写于上述变更之前，其中引用的检查结果可能不属于该患者。',
+  ],
+  referralReasonOriginal: ['Show the original text', '查看原文'],
   referralSentAt: ['Sent {time}', '发起时间 {time}'],
   referralAnsweredAt: ['Answered {time}', '回复时间 {time}'],
   referralDate: ['Preferred date', '期望日期'],
@@ -41,8 +46,8 @@ export const REFERRAL_TEXT = {
   referralReplaced: ['Replaced', '已作废'],
   referralDoubt: ['Check the identity', '身份待核实'],
   referralDoubtHelp: [
-    "The patient's number or details have changed since this was written. Check with the other hospital before you rely on it.",
-    '患者的证件号或基本信息在填写后有变更，请先与对方医院核实，再作为诊疗依据。',
+    "Since this was written, the patient's number or details have changed, or the study behind it was moved to another patient. Check with the other hospital before you rely on it.",
+    '患者的证件号或基本信息在填写后有变更，或转诊所依据的检查已改归其他患者。请先与对方医院核实，再作为诊疗依据。',
   ],
   referralWithdrawn: [
     'Studies withdrawn: {count}. Check with the other hospital before you rely on any text that rests on them.',

@@ -412,3 +412,24 @@ fn booking_steps_keep_their_bytes() {
         assert_eq!(encode(&Event::Booking(step)), bytes);
     }
 }
+
+#[test]
+fn a_booked_orders_history_has_a_warning_while_the_enclosed_study_is_another_patients() {
+    let world = Alliance::with_slots();
+    world.register(CLINIC);
+    let study = "1.7.21";
+    let mut new = letter_for("hospital:TRIAL/P21");
+    new.enclosure.studies.push(study.into());
+    let id = world.send_booking(new, "9:00").unwrap();
+    // The patient stays known by this study.
+    world[CLINIC].store_quiet(image_of("1.7.31", "TRIAL", "P21"));
+    for (patient_id, has_warning) in [("P22", true), ("P21", false)] {
+        world.move_study_to(study, patient_id);
+        world.settle_slots();
+        assert_eq!(world.slot_stage(&id), CONFIRMED);
+        let orders = world[B].orders.scheduled(&world[B].site_id());
+        let history = &orders[0].details.reason;
+        assert!(history.ends_with("肺结节"));
+        assert_eq!(history.contains("已撤回"), has_warning, "moved to {patient_id}");
+    }
+}

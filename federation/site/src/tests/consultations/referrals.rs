@@ -435,3 +435,16 @@ fn a_false_time_delays_neither_an_offers_deadline_nor_the_end_of_a_referral() {
         assert_eq!(world.referral_at(CLINIC, &id).shared_with(&site_id("hospital-b"), world.now()).len(), shared);
     }
 }
+
+#[test]
+fn a_referral_from_a_case_is_in_doubt_while_its_unenclosed_study_is_another_patients() {
+    let world = Alliance::new();
+    let consultation = world.request(new_case(CHEST, Service::Hosted)).unwrap();
+    let id = world.refer(NewReferral { consultation, ..letter("hospital-b", &[]) }).unwrap();
+    for (patient_id, expected) in [("2", true), ("1", false)] {
+        world.move_study_to(CHEST, patient_id);
+        world.exchange_referrals();
+        let doubts = [CLINIC, B].map(|node| world.referral_at(node, &id).listing(Side::Sender).is_in_doubt);
+        assert_eq!(doubts, [expected; 2], "moved to {patient_id}");
+    }
+}

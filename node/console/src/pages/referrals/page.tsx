@@ -63,13 +63,25 @@ function ReferralView({ of }: { of: Referral }) {
       <Card size="small" title={term('referralKind', summary.kind)}>
         <div className="stack tight">
           <strong>{summary.by.site_name} → {summary.to_name} · {summary.wanted}</strong>
-          <ReportText text={of.reason} />
+          <Reason of={of} />
           <p>{t('referralDate')} {formatDate(summary.date)}</p>
           <p className="muted">{[summary.by.name, of.phone, t('referralSentAt', { time: formatMinute(summary.sent) })].filter(Boolean).join(' · ')}</p>
           {summary.outgoing && of.consultation && <a href={`#/consultation/${of.consultation}`}>{t('referralCase')}</a>}
         </div>
       </Card>
       <Studies of={of} title="referralStudies" studies={of.studies.filter(study => study.prior)} />
+    </>
+  );
+}
+
+/** The text may quote a study that is no longer this patient's. It is then kept for the record, but not shown unasked. */
+function Reason({ of: { reason, summary } }: { of: Referral }) {
+  const { t } = useText();
+  if (!reason || !(summary.withdrawn || summary.in_doubt)) return <ReportText text={reason} />;
+  return (
+    <>
+      <Notice type="warning" title={t('referralReasonOutdated')} />
+      <details className="muted"><summary>{t('referralReasonOriginal')}</summary><ReportText text={reason} /></details>
     </>
   );
 }

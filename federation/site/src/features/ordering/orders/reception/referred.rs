@@ -22,6 +22,8 @@ use crate::{Caller, Result, SiteError, catalogue, message};
 pub(crate) const BOOKING_USER: &str = "booking@referral";
 /// As much as a referral's reason holds.
 const REASON_CHARS_MAX: usize = 4_000;
+/// Precedes the order's clinical history, which devices and readers see without the referral.
+const UNSUPPORTED: &str = "【转诊随附检查已撤回，以下病史可能不属于该患者，请向转出医院核实】";
 
 /// What a referral says of its patient.
 pub(crate) struct Referred<'a> {
@@ -33,6 +35,8 @@ pub(crate) struct Referred<'a> {
     pub details: &'a Demographics,
     pub urgency: Urgency,
     pub history: &'a str,
+    /// An enclosed study was withdrawn, and the history may quote it.
+    pub has_lost_study: bool,
     pub physician: &'a str,
     pub phone: &'a str,
     pub has_result: bool,
@@ -79,6 +83,19 @@ impl Order {
     /// Whether it comes from another site's referral.
     pub(crate) fn is_referred(&self) -> bool {
         self.placed_by == BOOKING_USER
+    }
+}
+
+impl Referred<'_> {
+    /// Adds or removes the warning before an order's history. The rest stays, because a doctor here may have edited it.
+    fn annotate(&self, mut details: OrderDetails) -> OrderDetails {
+        let history = details.reason.strip_prefix(UNSUPPORTED).unwrap_or(&details.reason);
+        details.reason = if self.has_lost_study {
+            UNSUPPORTED.chars().chain(history.chars()).take(REASON_CHARS_MAX).collect()
+        } else {
+            history.to_owned()
+        };
+        details
     }
 }
 
@@ -177,6 +194,10 @@ impl Reception {
                         message!("corrected examination {accession}"),
                     )
                 }
+                (Placement::Waiting, Some(_)) if it.annotate(order.details.clone()) != order.details => {
+                    let details = it.annotate(order.details.clone());
+                    (Order { details, ..Arc::unwrap_or_clone(order) }, message!("corrected examination {accession}"))
+                }
                 _ => continue,
             };
             orders.audit.stage(&mut batch, &it.desk, Action::OrderChanged, &about(&changed), &detail)?;
@@ -197,7 +218,7 @@ impl Reception {
     fn add_referred(&self, it: &Referred<'_>, visit: Visit<'_>, patient: &Identified) -> Result<Placement> {
         let (orders, items, accession) = (&self.orders, self.orders.standards.catalogue()?, visit.accession);
         let Some(item) = items.value.item(visit.item) else { return Ok(Placement::Cancelled) };
-        let request = change_to(visit.schedule(OrderDetails {
+        let request = change_to(it.annotate(visit.schedule(OrderDetails {
             patient: patient.record.clone(),
             placer_number: it.number.clone(),
             accession: accession.to_owned(),
@@ -210,7 +231,7 @@ impl Reception {
             referring_physician: value(it.physician, NAME_CHARS_MAX),
             requesting_physician: value(it.physician, NAME_CHARS_MAX),
             ..OrderDetails::default()
-        }));
+        })));
         let phone = checked_phone("phone", it.phone).unwrap_or_default();
         let contacts = Contacts { patient_phone: visit.patient_phone.into(), phone };
         let (_updating, mut batch) = (orders.book.lock(), Batch::new());

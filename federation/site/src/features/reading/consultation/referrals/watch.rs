@@ -11,7 +11,7 @@ use tessera_policy::{Role, Uid};
 use tessera_storage::engine::Batch;
 
 use super::state::OPEN_MS;
-use super::wire::{Enclosure, Event, Listing, Referral};
+use super::wire::{Enclosure, Event, Letter, Listing, Referral};
 use super::{RECENT_REFERRALS, REFERRALS, Referrals, Side, State};
 use crate::catalogue::copies::CopyId;
 use crate::catalogue::feed::{Change, Follower};
@@ -72,6 +72,19 @@ impl Referral {
     }
 }
 
+/// Whether the letter came from a case whose study is now another patient's, and does not enclose that study. The other
+/// site learns of an enclosed one by its withdrawal.
+fn has_unlisted_move(cases: &Cases, letter: &Letter) -> Result<bool> {
+    let Some(id) = &letter.consultation else { return Ok(false) };
+    let Some(case) = cases.book.get(id)? else { return Ok(false) };
+    if letter.enclosure.studies.contains(&case.state.study().uid) {
+        return Ok(false);
+    }
+    let Some(study) = cases.moved_study(&case)? else { return Ok(false) };
+    let validity = &cases.holder.validity;
+    Ok(!validity.identities.belongs_to(&study, &letter.enclosure.patient.identifiers(validity)?))
+}
+
 /// A side's listing by this node's records, before the access rules are asked. It may block.
 fn present_listing(cases: &Cases, referral: &Referral, side: Side) -> Result<Listing> {
     let (validity, site, before) = (&cases.holder.validity, referral.site(side), referral.listing(side));
@@ -82,6 +95,7 @@ fn present_listing(cases: &Cases, referral: &Referral, side: Side) -> Result<Lis
     if !patient.has_numbers(validity)? || !details.disagreements(&patient.details).is_empty() {
         return Ok(Listing { is_in_doubt: true, ..listing });
     }
+    listing.is_in_doubt = side == Side::Sender && has_unlisted_move(cases, referral.letter())?;
     for uid in &enclosure.studies {
         let Some(study) = enclosure.study(validity, site, uid)? else { continue };
         listing.studies.extend(match referral.is_sharing(side, validity.clock.now()) {

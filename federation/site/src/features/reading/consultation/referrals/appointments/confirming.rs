@@ -43,6 +43,7 @@ fn referred(referral: &Referral) -> Referred<'_> {
         details: &patient.details,
         urgency: letter.urgency,
         history: &letter.reason,
+        has_lost_study: referral.withdrawn(Side::Sender) > 0,
         physician: &letter.by.name,
         phone: &letter.phone,
         has_result: referral.state() == State::Completed,
