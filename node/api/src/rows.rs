@@ -45,7 +45,7 @@ states! {
 /// What a row says of a report. A sensitive study has none.
 #[derive(Serialize, ToSchema)]
 pub struct RowFindings {
-    /// The impression's beginning. Null without a signed report whose conclusion can be read.
+    /// The statement that decided the risk. Null without a signed report whose conclusion can be read.
     pub quote: Option<String>,
     pub risk: Option<GistRisk>,
     /// The names of the critical findings, acknowledged or not.

@@ -7,6 +7,7 @@ pub mod data;
 pub(crate) mod gist;
 mod lexicon;
 mod outcome;
+pub(crate) mod quote;
 mod remains;
 mod sides;
 mod statements;

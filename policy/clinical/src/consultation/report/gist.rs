@@ -6,17 +6,13 @@ use std::sync::LazyLock;
 use super::assertion::{Status, statuses};
 use super::lexicon::{Lexicon, fold, pieces};
 use super::outcome::diagnosis_in;
+use super::quote::quote;
 use super::{categories, critical_findings, is_positive};
 use crate::Day;
 use crate::conclusion::conclusion;
 use crate::consultation::settings::CriticalFinding;
 use crate::follow_up::mentions::{Standing, mentions};
-use crate::layout::BAR;
 
-const QUOTE_CHARS_MAX: usize = 60;
-const ELLIPSIS: &str = "…";
-const SENTENCE_ENDS: [char; 4] = ['。', '；', ';', '\n'];
-const CLAUSE_ENDS: [char; 6] = ['。', '；', ';', '\n', '，', ','];
 /// Advice with one of these cannot wait, unless it has a condition.
 const AT_ONCE: [&str; 7] = ["立即", "即刻", "科急诊", "急诊就诊", "急诊手术", "急诊处理", "immediate"];
 const CONDITIONS: [&str; 6] = ["如", "若", "一旦", "必要时", "加重", "if "];
@@ -34,7 +30,7 @@ pub enum Risk {
 
 #[derive(Clone, PartialEq, Eq)]
 pub struct Gist {
-    /// The impression's beginning on one line, with a serious statement that comes later. `…` marks each omission.
+    /// The statement that decided the risk and those that follow it, on one line. `…` marks each omission.
     pub quote: String,
     pub risk: Risk,
 }
@@ -82,16 +78,15 @@ pub fn gist(impression: &str, advice: &str, critical: &[CriticalFinding]) -> Opt
     if impression.is_empty() {
         return None;
     }
-    let serious = first_clause(impression, |clause| is_serious(clause, critical) || is_acute(clause));
-    let serious_advice = first_clause(advice, |clause| is_serious(clause, &[]) || cannot_wait(clause));
-    let risk = if serious.is_some() || serious_advice.is_some() {
-        Risk::Serious
-    } else if is_positive(impression) || advises_examination(impression, advice) {
-        Risk::Abnormal
-    } else {
-        Risk::Unmarked
-    };
-    Some(Gist { quote: quote(impression, serious), risk })
+    if let Some(serious) = quote(impression, |statement| is_serious(statement, critical) || is_acute(statement)) {
+        return Some(Gist { quote: serious, risk: Risk::Serious });
+    }
+    let stated = quote(impression, is_positive).or_else(|| quote(impression, |_| true))?;
+    if let Some(advised) = quote(advice, |statement| is_serious(statement, &[]) || cannot_wait(statement)) {
+        return Some(Gist { quote: format!("{stated} {advised}"), risk: Risk::Serious });
+    }
+    let is_abnormal = is_positive(impression) || advises_examination(impression, advice);
+    Some(Gist { quote: stated, risk: if is_abnormal { Risk::Abnormal } else { Risk::Unmarked } })
 }
 
 /// The gist of a filed report's whole text. `None` if its conclusion cannot be found.
@@ -139,57 +134,6 @@ fn is_acute(sentence: &str) -> bool {
         let mut words = WORDS.scan(diagnosis_in(clause)).into_iter();
         words.any(|(range, word)| word == Word::Acute && statuses[start + range.start] == Status::Asserted)
     })
-}
-
-/// The first statement that matches, as a part of `text`.
-fn first_clause(text: &str, matches: impl Fn(&str) -> bool) -> Option<&str> {
-    let sentence = text.split_inclusive(SENTENCE_ENDS).find(|sentence| matches(sentence))?;
-    if length(sentence) <= QUOTE_CHARS_MAX * 2 / 3 {
-        return Some(sentence);
-    }
-    Some(sentence.split_inclusive(CLAUSE_ENDS).find(|clause| matches(clause)).unwrap_or(sentence))
-}
-
-fn length(text: &str) -> usize {
-    text.chars().count()
-}
-
-/// As many whole clauses as fit, because half of one may say the opposite. Only a first that is too long is cut.
-fn beginning(text: &str, chars_max: usize) -> &str {
-    let Some((limit, _)) = text.char_indices().nth(chars_max) else { return text };
-    let fitting = &text[..limit];
-    match fitting.trim_end_matches(|letter| !CLAUSE_ENDS.contains(&letter)) {
-        "" => fitting,
-        clauses => clauses,
-    }
-}
-
-fn on_one_line(text: &str) -> String {
-    Vec::from_iter(text.replace(BAR, " ").split_whitespace()).join(" ")
-}
-
-fn quote(impression: &str, serious: Option<&str>) -> String {
-    let start_of = |part: &str| part.as_ptr().addr() - impression.as_ptr().addr();
-    let first = beginning(impression, QUOTE_CHARS_MAX);
-    let mut parts = vec![first];
-    if let Some(serious) = serious.filter(|serious| start_of(serious) + serious.len() > first.len()) {
-        let shown = beginning(serious, QUOTE_CHARS_MAX);
-        let room = QUOTE_CHARS_MAX.saturating_sub(length(shown)).max(QUOTE_CHARS_MAX / 3);
-        parts = vec![beginning(&impression[..start_of(serious)], room), shown];
-    }
-    let mut quoted = String::new();
-    let mut end = 0;
-    for part in parts {
-        if start_of(part) > end {
-            quoted.push_str(ELLIPSIS);
-        }
-        quoted.push_str(part);
-        end = start_of(part) + part.len();
-    }
-    if end < impression.len() {
-        quoted.push_str(ELLIPSIS);
-    }
-    on_one_line(&quoted)
 }
 
 #[cfg(test)]
@@ -246,19 +190,27 @@ mod tests {
     }
 
     #[test]
-    fn a_gist_quotes_whole_clauses_and_never_hides_the_serious_one() {
+    fn a_gist_quotes_the_statement_that_decided_its_risk_with_its_side() {
         let minor = "双肺散在纤维灶，主动脉及冠状动脉壁钙化，双侧胸膜局部增厚，胸椎退行性改变，肝内多发小囊肿，";
+        let quote_of = |impression: &str, advice: &str| gist(impression, advice, &[]).expect("a gist").quote;
         for (impression, expected) in [
-            ("1. 肺气肿。\n2. 脂肪肝。".to_owned(), "1. 肺气肿。 2. 脂肪肝。".to_owned()),
-            (format!("{minor}左肾上腺结节样增粗而恶性可能性小。"), format!("{minor}…")),
-            (
-                format!("{minor}胆囊多发结石。\n右肺上叶结节，考虑肺癌。\n脂肪肝。"),
-                format!("{minor}…右肺上叶结节，考虑肺癌。…"),
-            ),
-            ("长".repeat(61), format!("{}…", "长".repeat(60))),
+            ("1. 双肺散在纤维条索。2. 主动脉钙化。3. 右肺上叶肿块，考虑肺癌。", "…3. 右肺上叶肿块，考虑肺癌。"),
+            ("1. 肺气肿。\n2. 脂肪肝。", "1. 肺气肿。 2. 脂肪肝。"),
+            ("心肺未见异常。\n脂肪肝，未见占位。", "…脂肪肝，未见占位。"),
+            ("未见气胸。未见骨折。", "未见气胸。未见骨折。"),
+            ("脂肪肝。肝内结节；考虑转移。胆囊结石。", "…肝内结节；考虑转移。胆囊结石。"),
+            ("脂肪肝。右肺上叶结节。肺癌可能性大。", "…右肺上叶结节。肺癌可能性大。"),
+            ("右膝：\n1. 退行性变。\n2. 髌骨骨折。", "右膝：…2. 髌骨骨折。"),
+            ("1. No effusion. 2. Left upper lobe mass.", "…2. Left upper lobe mass."),
         ] {
-            assert_eq!(gist(&impression, "", &[]).map(|found| found.quote), Some(expected));
+            assert_eq!(quote_of(impression, ""), expected);
         }
+        let long = format!("{minor}左肾上腺结节样增粗而恶性可能性小。");
+        let endless = format!("{}，右肺上叶结节，考虑肺癌。", "长".repeat(120));
+        assert_eq!(quote_of(&format!("{long}胆囊结石。"), ""), format!("{long}…"));
+        assert_eq!(quote_of(&endless, ""), "…右肺上叶结节，考虑肺癌。");
+        assert_eq!(quote_of(&"长".repeat(121), ""), format!("{}…", "长".repeat(120)));
+        assert_eq!(quote_of("右肺结节。", "建议增强CT以除外肺癌。"), "右肺结节。 建议增强CT以除外肺癌。");
     }
 
     #[test]
