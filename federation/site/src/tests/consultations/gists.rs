@@ -102,10 +102,12 @@ fn a_row_quotes_only_the_signed_report_that_was_delivered_and_stands() {
 #[test]
 fn a_grave_report_comes_first_and_a_sensitive_one_shows_nothing() {
     let alliance = Alliance::new();
-    let studies = ["1.2.21", "1.2.22"];
+    let studies = ["1.2.21", "1.2.22", "1.2.23"];
     studies.iter().for_each(|study| alliance[CLINIC].store_quiet(scan(study, 1, "胸部CT平扫")));
     alliance.register(CLINIC);
     let plain = alliance.reported(CHEST, NO_MASS);
+    alliance.pass(1);
+    let abnormal = alliance.reported(studies[2], "右肺上叶结节。");
     alliance.pass(1);
     let serious = alliance.reported(studies[0], CANCER);
     alliance.pass(1);
@@ -123,7 +125,7 @@ fn a_grave_report_comes_first_and_a_sensitive_one_shows_nothing() {
         let row = alliance.row(CLINIC, &doctor, id)?;
         Some((row.critical.len(), row.report?.risk))
     };
-    assert_eq!(orders(), [[critical.as_str(), &serious, &plain]; 2]);
+    assert_eq!(orders(), [[critical.as_str(), &serious, &abnormal, &plain]; 2]);
     assert_eq!(
         [marks(&critical), marks(&serious), marks(&plain)],
         [Some((1, Risk::Serious)), Some((0, Risk::Serious)), Some((0, Risk::Unmarked))]
@@ -131,7 +133,7 @@ fn a_grave_report_comes_first_and_a_sensitive_one_shows_nothing() {
     assert_eq!(alliance.todays_quote(Role::Physician).as_deref(), Some(CANCER));
 
     studies.iter().for_each(|study| alliance.mark(study));
-    assert_eq!(orders(), [[plain.as_str(), &serious, &critical]; 2], "the order would betray them");
+    assert_eq!(orders(), [[abnormal.as_str(), &serious, &critical, &plain]; 2], "the order would betray them");
     assert!([&critical, &serious].iter().all(|id| alliance.row(CLINIC, &doctor, id).is_none()));
     assert_eq!(alliance.todays_quote(Role::Physician).as_deref(), Some(NO_MASS));
 }

@@ -40,16 +40,26 @@ pub struct StudyGist {
     pub gist: RowGist,
 }
 
-impl RowGist {
-    /// The gravest first.
-    fn order(&self) -> (bool, (Risk, bool)) {
-        (self.critical.is_empty(), order(self.report.as_ref()))
+/// The gravest first. The fields are compared in their order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Gravity {
+    pub lacks_critical: bool,
+    pub risk: Risk,
+    /// A report that is not quoted comes after the abnormal ones, and before those in which nothing was found.
+    is_unquoted: bool,
+}
+
+impl Gravity {
+    fn of(report: Option<&Gist>) -> Self {
+        let risk = report.map_or(Risk::Abnormal, |report| report.risk);
+        Self { lacks_critical: true, risk, is_unquoted: report.is_none() }
     }
 }
 
-/// The gravest first. A report that cannot be read comes before one in which nothing was found.
-fn order(report: Option<&Gist>) -> (Risk, bool) {
-    report.map_or((Risk::Abnormal, true), |report| (report.risk, false))
+impl RowGist {
+    fn gravity(&self) -> Gravity {
+        Gravity { lacks_critical: self.critical.is_empty(), ..Gravity::of(self.report.as_ref()) }
+    }
 }
 
 fn may_read_gists(caller: &Caller) -> bool {
@@ -129,25 +139,14 @@ impl Cases {
                 gists.extend(self.case_gist(caller, case)?);
             }
         }
-        Ok(gists.into_iter().min_by_key(RowGist::order))
+        Ok(gists.into_iter().min_by_key(RowGist::gravity))
     }
 
-    /// Tells whether a new report had a critical finding, and whether it is serious. Only such a one costs a read of the
-    /// disk. An error only costs a row its place, and shows when the row is worded.
-    pub(crate) fn gravity<'a>(&'a self, caller: &'a Caller) -> impl Fn(&Case) -> Reverse<(bool, bool)> + 'a {
-        let settings = self.writer.standards.consultation_settings().ok();
-        let is_serious = |report: Option<Gist>| report.is_some_and(|report| report.risk == Risk::Serious);
-        move |case: &Case| {
-            let reads_as_serious = || {
-                let Some((signed, settings)) = case.state.signed().zip(settings.as_ref()) else { return false };
-                let text = &signed.report.text;
-                is_serious(gist(&text.impression, &text.advice, &settings.value.critical))
-            };
-            let may_be_grave =
-                case.has_new_report_for(caller) && (!case.state.critical.is_empty() || reads_as_serious());
-            let shown = if may_be_grave { self.case_gist(caller, case).ok().flatten() } else { None };
-            Reverse(shown.map_or((false, false), |shown| (!shown.critical.is_empty(), is_serious(shown.report))))
-        }
+    /// Judges a new report by what its row shows, so that the order betrays nothing. An error only costs a row its
+    /// place, and shows when the row is worded.
+    pub(crate) fn gravity(&self, caller: &Caller, case: &Case) -> Gravity {
+        let shown = if case.has_new_report_for(caller) { self.case_gist(caller, case).ok().flatten() } else { None };
+        shown.unwrap_or_default().gravity()
     }
 
     /// The names of a study's findings without a case that still stand.
@@ -175,7 +174,7 @@ impl Cases {
             let found = self.study_gist(caller, &study.description.study, images)?;
             results.extend(found.map(|gist| StudyGist { study, gist }));
         }
-        Ok(results.into_iter().min_by_key(|result| result.gist.order()))
+        Ok(results.into_iter().min_by_key(|result| result.gist.gravity()))
     }
 
     /// The newest first.
@@ -225,7 +224,7 @@ impl Cases {
         if found.is_empty() && critical.is_empty() {
             return Ok(None);
         }
-        let report = found.into_iter().min_by_key(|report| order(report.as_ref())).flatten();
+        let report = found.into_iter().min_by_key(|report| Gravity::of(report.as_ref())).flatten();
         Ok(Some(RowGist { report, critical, study_date: None }))
     }
 

@@ -8,6 +8,7 @@ mod audience;
 pub(super) mod emergencies;
 pub(super) mod filter;
 mod paging;
+mod ranking;
 mod taking;
 pub(super) mod triage;
 pub(super) mod waiting;
@@ -18,7 +19,6 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use strum::{EnumString, IntoStaticStr};
-use tessera_clinical::consultation::Urgency;
 use tessera_federation::ConsultationId;
 use tessera_storage::engine::Batch;
 
@@ -245,8 +245,7 @@ impl Worklists {
         (cases, [requested.len() as u32, assigned.len() as u32])
     }
 
-    /// The cases of a list that are open or need attention: critical findings, emergencies and grave reports, and then
-    /// the earliest deadline first.
+    /// The cases of a list that are open or need attention, the most pressing first.
     pub fn pressing(&self, caller: &Caller, list: List) -> Vec<Arc<Case>> {
         let mut cases = match list {
             List::Pool => self.pooled(caller).unwrap_or_default(),
@@ -265,13 +264,7 @@ impl Worklists {
             cases.retain(|it| !unsigned.contains_key(&it.id()));
             cases.extend(unsigned.into_values());
         }
-        let gravity = self.cases.gravity(caller);
-        cases.sort_by_cached_key(|it| {
-            let is_critical = self.alerts(caller, it).first().is_some_and(|alert| *alert <= Alert::Critical);
-            let is_emergency = it.state.is_open && it.state.request.urgency == Urgency::Emergency;
-            let risk = (!is_critical, !is_emergency, gravity(it.as_ref()));
-            (risk, !it.state.is_open, self.triage.priority(it), it.state.request.service, it.state.due)
-        });
+        cases.sort_by_cached_key(|case| self.rank(caller, case));
         cases
     }
 

@@ -39,11 +39,7 @@ impl Worklists {
                 || (it.state.meeting.is_open && self.alerts(caller, it).contains(&Alert::Meeting))
         };
         alerting.retain(is_callers);
-        let gravity = self.cases.gravity(caller);
-        alerting.sort_by_cached_key(|case| {
-            let is_ringing = case.state.critical.iter().any(|finding| finding.told.is_none());
-            (!is_ringing, gravity(case.as_ref()))
-        });
+        alerting.sort_by_cached_key(|case| self.rank(caller, case));
         own.extend(alerting.into_iter().take(PAGE));
         let more_requested = alerted - (own.len() - assigned);
 
