@@ -15,6 +15,7 @@ pub use crate::features::consultation::findings::opening::{
 };
 pub use crate::features::consultation::gists::{RowGist, StudyGist};
 use crate::features::consultation::referrals::wire::Referral;
+pub use crate::features::consultation::study_findings::StudyFinding;
 use crate::features::consultation::wire::Text;
 pub use crate::features::doubts::{Enquiry, doubt_lines, is_footnote, is_only_remote_doubt};
 pub use crate::features::export_refusals::{ExportRefusals, Refusal};

@@ -1,6 +1,7 @@
 //! What Tessera's other crates need of this one. It is no part of the public interface, and may change at any time.
 
 pub use crate::consultation::report::gist::{Gist, Risk, gist, gist_of_text};
+pub use crate::consultation::report::quote::label;
 pub use crate::follow_up::mentions::{Mention, Standing, mentions};
 pub use crate::follow_up::notes::{Choice, Interval, Offer};
 pub use crate::mapping::message_modality::with_modality;

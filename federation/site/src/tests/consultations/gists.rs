@@ -6,6 +6,7 @@ use tessera_policy::SensitiveMark;
 use super::*;
 use crate::catalogue::retired::Retirement;
 use crate::features::classification::Class;
+use crate::features::consultation::findings::NewFinding;
 use crate::features::consultation::{Alert, List, report_uids};
 use crate::features::identity::{IdentityAction, IdentityDecision};
 use crate::internal::{RowGist, booking_gist, case_gist, note_reports_read, patient_gist};
@@ -136,6 +137,21 @@ fn a_grave_report_comes_first_and_a_sensitive_one_shows_nothing() {
     assert_eq!(orders(), [[abnormal.as_str(), &serious, &critical, &plain]; 2], "the order would betray them");
     assert!([&critical, &serious].iter().all(|id| alliance.row(CLINIC, &doctor, id).is_none()));
     assert_eq!(alliance.todays_quote(Role::Physician).as_deref(), Some(NO_MASS));
+}
+
+#[test]
+fn a_row_shows_a_free_text_finding_in_its_authors_words() {
+    let alliance = Alliance::new();
+    let id = alliance.reported(CHEST, CANCER);
+    alliance.act("chest", &id, Step::Critical { code: String::new(), text: "气管插管误入食管。".into() }).unwrap();
+    let (service, doctor) = alliance.user("doctor");
+    let direct = NewFinding { study: CHEST.into(), text: "纵隔气肿".into(), ..NewFinding::default() };
+    ok(service.findings.raise(&doctor, &direct));
+    let words = |caller: &Caller| alliance.row(CLINIC, caller, &id).map(|row| row.critical.join("、"));
+    assert_eq!(words(&doctor).as_deref(), Some("气管插管误入食管、纵隔气肿"));
+    assert_eq!(words(&alliance[CLINIC].signed_in("clerk", Role::Registrar)), None);
+    alliance.mark(CHEST);
+    assert_eq!(words(&doctor), None);
 }
 
 #[test]

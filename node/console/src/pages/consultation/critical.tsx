@@ -34,6 +34,14 @@ export function useFindingName() {
   return ({ code, name }: Pick<Finding, 'code' | 'name'>) => (!code ? t('otherFinding') : (language === 'en' && listed?.find(it => it.code === code)?.name_en) || name);
 }
 
+/** A finding that the list lacks has only its author's words. */
+export function useFindingLine() {
+  const { t } = useText();
+  const nameOf = useFindingName();
+  return (finding: Pick<Finding, 'code' | 'name' | 'text'>) =>
+    !finding.code && finding.text ? finding.text : t('reportCriticalLine', { name: nameOf(finding), text: finding.text });
+}
+
 export function RaiseDialog({ of, onClose }: Props) {
   const [{ term }, take] = [useText(), useStep(of.summary.id)];
   return <RaiseForm title={term('caseStep', 'critical')} submit="alertRequester" raise={values => take({ action: 'critical', ...values })} onClose={onClose} />;

@@ -11,7 +11,7 @@ import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { SignedOn } from '../displays/check';
 import { FilmDialog } from '../films/film_dialog';
-import { useFindingName } from './critical';
+import { useFindingLine } from './critical';
 import { Signature } from './signature';
 import { patientOf, usePersonName } from './summary';
 
@@ -72,12 +72,12 @@ function Tags({ of: { version, status, signer, superseded, withdrawn } }: { of: 
 function Version({ of: { summary, studies: [study], critical }, report }: { of: Case; report: Report }) {
   const { t } = useText();
   const nameOf = usePersonName();
-  const findingName = useFindingName();
+  const findingLine = useFindingLine();
   const address = (form: string) => caseAddress(summary.id, `reports/${report.version}/${form}`);
   const raised = critical.filter(finding => Date.parse(finding.raised) <= Date.parse(report.time));
   const sections = sectionsFrom({
     ...report.text,
-    critical: raised.map(finding => t('reportCriticalLine', { name: findingName(finding), text: finding.text })).join('\n'),
+    critical: raised.map(findingLine).join('\n'),
     correction: report.reason,
   });
   // A superseded version has these in the line that unfolds it.

@@ -12,6 +12,7 @@ use tessera_site::features::consultation::wire::{Annotation, Event, Person};
 use tessera_site::features::consultation::{
     Case, ConsultationError, Identity, IssuedReport, ReportFiler, ReportStatus, SignedReport,
 };
+use tessera_site::internal::StudyFinding;
 use tessera_site::ports::ImageError;
 use tessera_site::{SiteError, catalogue};
 
@@ -69,7 +70,7 @@ impl Operations {
             Vec::from_iter([request.material.text.clone()].into_iter().chain(added).filter(|it| !it.is_empty()));
         let critical = case.entries().take_while(|entry| entry.id != it.id).filter_map(|entry| {
             let raised = state.critical.iter().find(|it| it.id == entry.id)?;
-            Some((format!("{}：{}", raised.name, raised.text).trim_matches('：').to_owned(), raised.at.0))
+            Some((StudyFinding::from(raised).line(), raised.at.0))
         });
         let held = self.answer(self.consultations().study_of(case))?;
         let follows_gap = it.signer.is_some() && (1..version).any(|earlier| state.version(earlier).is_none());

@@ -8,6 +8,7 @@ use crate::layout::BAR;
 const QUOTE_CHARS_MAX: usize = 60;
 /// A longer statement is cut between its clauses.
 const STATEMENT_CHARS_MAX: usize = 120;
+const LABEL_CHARS_MAX: usize = 40;
 const HEADING_CHARS_MAX: usize = 20;
 const ELLIPSIS: &str = "…";
 const SENTENCE_ENDS: [char; 4] = ['。', '；', ';', '\n'];
@@ -145,4 +146,26 @@ pub(super) fn quote(text: &str, matches: impl Fn(&str) -> bool) -> Option<String
         sided_heading(&text[..shown.start])
     };
     Some(with_omissions(text, heading.into_iter().chain([shown])))
+}
+
+/// The first clauses of a free text on one line, short enough for a tag.
+pub fn label(text: &str) -> String {
+    let line = on_one_line(text);
+    let whole = line.trim_end_matches(CLAUSE_ENDS);
+    let shown = beginning(whole, LABEL_CHARS_MAX);
+    if shown.len() == whole.len() { whole.to_owned() } else { format!("{shown}{ELLIPSIS}") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_label_is_one_short_line_of_whole_clauses() {
+        let long = format!("右侧气胸，{}", "长".repeat(LABEL_CHARS_MAX));
+        for (text, expected) in [("右侧气胸，\n纵隔左移。\n", "右侧气胸， 纵隔左移"), (long.as_str(), "右侧气胸，…")]
+        {
+            assert_eq!(label(text), expected);
+        }
+    }
 }

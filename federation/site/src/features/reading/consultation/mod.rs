@@ -44,7 +44,7 @@ use crate::{SiteError, message};
 
 pub(crate) use cases::Cases;
 pub use cases::attachments::{ATTACHMENT_BYTES_MAX, File};
-pub(crate) use cases::gists;
+pub(crate) use cases::{gists, study_findings};
 pub(crate) use exchange::CaseExchange;
 pub use facade::Consultations;
 pub(crate) use figures::CaseFigures;

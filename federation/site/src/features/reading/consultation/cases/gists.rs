@@ -11,11 +11,11 @@ use tessera_clinical::internal::{Gist, Risk, gist, gist_of_text};
 use tessera_policy::{Identifier, Role};
 
 use super::Cases;
+use super::study_findings::StudyFinding;
 use crate::catalogue::renditions::{pdf_uid, source_of};
 use crate::catalogue::{self, StudyRecord};
-use crate::features::consultation::findings::{self, FindingChange};
 use crate::features::consultation::wire::{Agreement, Source};
-use crate::features::consultation::{Case, Identity, report_uids};
+use crate::features::consultation::{Case, Critical, Identity, report_uids};
 use crate::features::reports;
 use crate::features::validity::{Ground, Viewer};
 use crate::ports::Images;
@@ -29,7 +29,7 @@ const RECENT_STUDIES_MAX: usize = 5;
 pub struct RowGist {
     /// `None` without a report, and for one whose conclusion cannot be read.
     pub report: Option<Gist>,
-    /// The names of the critical findings, acknowledged or not.
+    /// The critical findings, acknowledged or not: the name of a listed one, and the first words of another.
     pub critical: Vec<String>,
     /// YYYYMMDD of a case's examination. Other rows name their study themselves.
     pub study_date: Option<String>,
@@ -117,9 +117,18 @@ impl Cases {
     pub(crate) fn case_gist(&self, caller: &Caller, case: &Case) -> Result<Option<RowGist>> {
         let is_requester = case.is_requested_by(caller);
         let raised = case.state.critical.iter().filter(|finding| is_requester || finding.by.site == caller.site);
-        let mut critical = Vec::from_iter(raised.map(|finding| finding.name.clone()));
+        // A colleague who only sees the case in the pool may not read it.
+        let may_read = is_requester || case.assignment_to(caller).is_some_and(|own| own.is_open());
+        let worded = |finding: &Critical| {
+            if may_read || finding.by.is(&caller.site, &caller.user) {
+                StudyFinding::from(finding).label()
+            } else {
+                finding.name.clone()
+            }
+        };
+        let mut critical = Vec::from_iter(raised.map(worded));
         if is_requester {
-            critical.extend(self.direct_findings(case.state.study().uid.as_str())?);
+            critical.extend(self.direct_labels(case.state.study().uid.as_str())?);
         }
         let has_report = is_requester && self.has_standing_report(case)?;
         let has_content = has_report || !critical.is_empty();
@@ -149,14 +158,8 @@ impl Cases {
         shown.unwrap_or_default().gravity()
     }
 
-    /// The names of a study's findings without a case that still stand.
-    fn direct_findings(&self, study: &str) -> Result<Vec<String>> {
-        let mut all = findings::of_study(&self.store, study)?;
-        all.retain(|finding| {
-            let correction = finding.last(FindingChange::Withdrawn).or(finding.last(FindingChange::Disagreed));
-            correction.is_none() && !finding.is_study_deleted()
-        });
-        Ok(all.into_iter().map(|finding| finding.name).collect())
+    fn direct_labels(&self, study: &str) -> Result<Vec<String>> {
+        Ok(self.direct_findings(study)?.into_iter().map(|finding| StudyFinding::from(finding).label()).collect())
     }
 
     /// The gravest result among the recent studies that the caller's site has made of a patient. It blocks.
@@ -202,7 +205,7 @@ impl Cases {
         {
             return Ok(None);
         }
-        let mut critical = self.direct_findings(uid)?;
+        let mut critical = self.direct_labels(uid)?;
         let mut found = Vec::new();
         let mut of_cases = Vec::new();
         for case in self.book.with_study(uid)?.iter().filter(|case| case.state.study().uid.as_str() == uid) {
@@ -211,7 +214,7 @@ impl Cases {
                 && self.reported_study(case)?.is_none()
                 && !self.has_sensitive_study(case)?
             {
-                critical.extend(case.state.critical.iter().map(|finding| finding.name.clone()));
+                critical.extend(case.state.critical.iter().map(|finding| StudyFinding::from(finding).label()));
                 continue;
             }
             let versions = case.state.reports.iter().filter_map(|report| report.version);

@@ -9,6 +9,7 @@ pub(super) mod growth;
 mod pathology;
 mod restricted_mode;
 mod results;
+pub(crate) mod study_findings;
 mod superseded;
 
 use std::sync::Arc;
