@@ -6,7 +6,6 @@ use tessera_policy::Identifier;
 
 pub use crate::features::accounts::confirmation::second_person_of_look;
 pub use crate::features::assessment::origin_review::{OriginCorrection, correct_origin, made_elsewhere};
-use crate::features::consultation::Case;
 pub use crate::features::consultation::advice::{
     AdviceReview, Fate as AdviceFate, ReviewedAdvice, Section as ReportSection,
 };
@@ -17,6 +16,7 @@ pub use crate::features::consultation::gists::{RowGist, StudyGist};
 use crate::features::consultation::referrals::wire::Referral;
 pub use crate::features::consultation::study_findings::StudyFinding;
 use crate::features::consultation::wire::Text;
+use crate::features::consultation::{Case, IssuedReport};
 pub use crate::features::doubts::{Enquiry, doubt_lines, is_footnote, is_only_remote_doubt};
 pub use crate::features::export_refusals::{ExportRefusals, Refusal};
 pub use crate::features::film::accesses::{AccessLog, LoggedAccess, read_accesses, unconfirmed_hospitals};
@@ -64,6 +64,16 @@ pub fn leases(site: &Site) -> &Arc<Leases> {
 
 pub fn review_advice(site: &Site, caller: &Caller, case: &str, text: &Text) -> Result<AdviceReview> {
     site.exchange.consultations.reports.review_advice(caller, case, text)
+}
+
+/// The critical findings that one version of a case's report states.
+pub fn report_findings(site: &Site, caller: &Caller, case: &Case, report: &IssuedReport) -> Result<Vec<StudyFinding>> {
+    site.exchange.consultations.cases.report_findings(caller, case, report)
+}
+
+/// The critical findings of a case's study that were raised outside the case.
+pub fn outside_findings(site: &Site, caller: &Caller, case: &Case) -> Result<Vec<StudyFinding>> {
+    site.exchange.consultations.cases.outside_findings(caller, case)
 }
 
 /// What a case's row says of its report. It may block, as may the next four.

@@ -6,10 +6,10 @@ use tessera_policy::SensitiveMark;
 use super::*;
 use crate::catalogue::retired::Retirement;
 use crate::features::classification::Class;
-use crate::features::consultation::findings::NewFinding;
+use crate::features::consultation::findings::{FindingStep, NewFinding};
 use crate::features::consultation::{Alert, List, report_uids};
 use crate::features::identity::{IdentityAction, IdentityDecision};
-use crate::internal::{RowGist, booking_gist, case_gist, note_reports_read, patient_gist};
+use crate::internal::{RowGist, booking_gist, case_gist, note_reports_read, patient_gist, report_findings};
 use crate::tests::harness::patient;
 
 const CANCER: &str = "右肺上叶结节，考虑肺癌。";
@@ -152,6 +152,44 @@ fn a_row_shows_a_free_text_finding_in_its_authors_words() {
     assert_eq!(words(&alliance[CLINIC].signed_in("clerk", Role::Registrar)), None);
     alliance.mark(CHEST);
     assert_eq!(words(&doctor), None);
+}
+
+#[test]
+fn a_report_states_the_standing_findings_that_were_raised_outside_its_case() {
+    let alliance = Alliance::new();
+    let (service, doctor) = alliance.user("doctor");
+    let raise = |study: &str, text: &str| {
+        let new = NewFinding { study: study.into(), text: text.into(), ..NewFinding::default() };
+        ok(service.findings.raise(&doctor, &new)).id.to_string()
+    };
+    raise(CHEST, "右侧气胸");
+    raise(HEAD, "脑出血");
+    let mistaken = raise(CHEST, "左侧气胸");
+    ok(service.findings.act(&doctor, &mistaken, None, FindingStep::Withdraw, "左右写反"));
+    alliance.pass(1);
+    let id = alliance.accepted_by("chest", new_case(CHEST, Service::Difficult));
+    alliance.act("chest", &id, Step::Critical { code: String::new(), text: "纵隔气肿".into() }).unwrap();
+    alliance.conclude("chest", &id, CANCER);
+    alliance.pass(1);
+    raise(CHEST, "签发之后");
+
+    let lines = || {
+        let case = service.find(&doctor, &id).unwrap();
+        let stated = report_findings(&alliance[CLINIC], &doctor, &case, case.state.signed().unwrap()).unwrap();
+        Vec::from_iter(stated.iter().map(|finding| finding.line()))
+    };
+    assert_eq!(lines(), ["右侧气胸", "纵隔气肿"]);
+
+    let action = IdentityAction::Move {
+        study: CHEST.into(),
+        patient_id: "2".into(),
+        issuer: None,
+        attributes: Default::default(),
+    };
+    let decision = IdentityDecision { action, reason: "选错".into() };
+    let node = &alliance[CLINIC];
+    ok(node.identity.review.decide_keeping(&node.caller(), decision, Some(Vec::new()), Arc::new(drop)));
+    assert_eq!(lines(), ["纵隔气肿"], "the study's findings are now another patient's");
 }
 
 #[test]

@@ -12,7 +12,7 @@ use tessera_site::features::consultation::wire::{Annotation, Event, Person};
 use tessera_site::features::consultation::{
     Case, ConsultationError, Identity, IssuedReport, ReportFiler, ReportStatus, SignedReport,
 };
-use tessera_site::internal::StudyFinding;
+use tessera_site::internal::report_findings;
 use tessera_site::ports::ImageError;
 use tessera_site::{SiteError, catalogue};
 
@@ -68,10 +68,7 @@ impl Operations {
         });
         let history =
             Vec::from_iter([request.material.text.clone()].into_iter().chain(added).filter(|it| !it.is_empty()));
-        let critical = case.entries().take_while(|entry| entry.id != it.id).filter_map(|entry| {
-            let raised = state.critical.iter().find(|it| it.id == entry.id)?;
-            Some((StudyFinding::from(raised).line(), raised.at.0))
-        });
+        let critical = self.answer(report_findings(&self.site, &self.caller(), case, it))?;
         let held = self.answer(self.consultations().study_of(case))?;
         let follows_gap = it.signer.is_some() && (1..version).any(|earlier| state.version(earlier).is_none());
         let gap_note =
@@ -111,7 +108,7 @@ impl Operations {
             findings: it.report.text.findings.clone(),
             impression: it.report.text.impression.clone(),
             advice: it.report.text.advice.clone(),
-            critical: critical.collect(),
+            critical: critical.iter().map(|finding| (finding.line(), finding.at.0)).collect(),
             correction_reason: it.report.reason.clone(),
             author: self.signer(&it.author),
             signer: it.signer.as_ref().map(|it| self.signer(it)),

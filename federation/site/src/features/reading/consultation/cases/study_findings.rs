@@ -4,9 +4,9 @@ use tessera_clinical::internal::label;
 use tessera_consensus::UnixMillis;
 
 use super::Cases;
-use crate::Result;
-use crate::features::consultation::Critical;
 use crate::features::consultation::findings::{self, DirectFinding, FindingChange};
+use crate::features::consultation::{Case, Critical, IssuedReport};
+use crate::{Caller, Result};
 
 pub struct StudyFinding {
     /// Empty for a finding that the list lacks.
@@ -56,6 +56,43 @@ impl Cases {
             let correction = finding.last(FindingChange::Withdrawn).or(finding.last(FindingChange::Disagreed));
             correction.is_none() && !finding.is_study_deleted()
         });
+        Ok(all)
+    }
+
+    /// What the requesting site knows of the case's study besides: findings without a case, and those of its other
+    /// cases. The oldest first. A case whose study has moved to another patient neither gets nor gives any.
+    pub(crate) fn outside_findings(&self, caller: &Caller, case: &Case) -> Result<Vec<StudyFinding>> {
+        if !case.is_requested_by(caller) || self.concealed(caller, case).is_some() || self.study_of(case)?.is_none() {
+            return Ok(Vec::new());
+        }
+        let uid = case.state.study().uid.as_str();
+        let owner = case.state.owner();
+        let direct = self.direct_findings(uid)?.into_iter().filter(|finding| finding.by.site == *owner);
+        let mut all = Vec::from_iter(direct.map(StudyFinding::from));
+        for other in self.book.with_study(uid)? {
+            let is_about_study = other.state.study().uid.as_str() == uid && other.state.owner() == owner;
+            if other.id() != case.id() && is_about_study && self.study_of(&other)?.is_some() {
+                all.extend(other.state.critical.iter().map(StudyFinding::from));
+            }
+        }
+        all.sort_by_key(|finding| finding.at);
+        Ok(all)
+    }
+
+    /// The findings that were raised before a report and still stand, the oldest first. A certificate signs none of them.
+    pub(crate) fn report_findings(
+        &self,
+        caller: &Caller,
+        case: &Case,
+        report: &IssuedReport,
+    ) -> Result<Vec<StudyFinding>> {
+        let mut all = self.outside_findings(caller, case)?;
+        all.retain(|finding| finding.at <= report.at);
+        for entry in case.entries().take_while(|entry| entry.id != report.id) {
+            let raised = case.state.critical.iter().find(|finding| finding.id == entry.id);
+            all.extend(raised.map(StudyFinding::from));
+        }
+        all.sort_by_key(|finding| finding.at);
         Ok(all)
     }
 }
