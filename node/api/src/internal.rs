@@ -5,6 +5,7 @@ pub use crate::looks::{AccessReview, LookApi, LookConfirmation, SelfDeclaredAcce
 pub use crate::missing_reports::{MissingReport, MissingReportApi, MissingReportCause};
 pub use crate::order_meaning::{OrderMeaningApi, PromptMeaning};
 pub use crate::origins::{NewOrigin, OUTSIDE_ITEM, OriginApi};
+pub use crate::outside_findings::{OutsideFinding, OutsideFindingApi};
 pub use crate::report_advice::{AdviceCheck, AdviceChoice, AdviceReview, ReportAdviceApi, ReviewedAdvice};
 pub use crate::responsible_doctors::{FindingOpening, ResponsibleDoctor, ResponsibleDoctorApi, UnopenedFinding};
 pub use crate::restorable::{Restorable, RestorableApi, restorable};

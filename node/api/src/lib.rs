@@ -60,6 +60,7 @@ pub mod off_site;
 pub mod operation;
 mod order_meaning;
 mod origins;
+mod outside_findings;
 pub mod oversight;
 pub mod paging;
 pub mod partners;

@@ -203,7 +203,7 @@ const API: &[(&str, &str)] = &[
         "POST /consultations, GET /consultations, GET /consultations/waiting, \
          GET /critical-findings, POST /critical-findings, POST /critical-findings/{id}/actions, \
          GET /critical-findings/doctors, GET /critical-findings/unopened, POST /critical-findings/{id}/opening, \
-         GET /consultations/changes, GET /consultations/{id}, \
+         GET /consultations/changes, GET /consultations/{id}, GET /consultations/{id}/outside-findings, \
          GET /reading-requests, POST /reading-requests/answer, \
          POST /consultations/{id}/actions, POST /consultations/material, POST /consultations/search, \
          GET /referrals/{study}, GET /alarm/ticket, POST /consultations/{id}/appraisals, GET /consultations/{id}/meeting, \

@@ -94,6 +94,7 @@ fn reading_operations() -> Vec<Vec<Operation<Context>>> {
         <Operations as api::critical_wording::CriticalWordingApi>::operations(),
         <Operations as api::critical_findings::CriticalFindingApi>::operations(),
         <Operations as api::internal::ResponsibleDoctorApi>::operations(),
+        <Operations as api::internal::OutsideFindingApi>::operations(),
         <Operations as api::safety::SafetyApi>::operations(),
         <Operations as api::internal::ReportAdviceApi>::operations(),
         <Operations as api::consultation::ConsultationApi>::operations(),

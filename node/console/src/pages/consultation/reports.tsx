@@ -4,7 +4,7 @@ import { useState } from 'react';
 import { useAbilities } from '../../abilities';
 import type { Schema } from '../../api/client';
 import { type Case, caseAddress } from '../../api/consultation';
-import { Notice } from '../../components/feedback';
+import { Failure, Notice } from '../../components/feedback';
 import { ReportView, sectionsFrom } from '../../components/report';
 import { formatMinute } from '../../format';
 import { useText } from '../../i18n';
@@ -12,6 +12,7 @@ import { useSession } from '../../session/state';
 import { SignedOn } from '../displays/check';
 import { FilmDialog } from '../films/film_dialog';
 import { useFindingLine } from './critical';
+import { useOutsideFindings } from './outside_findings';
 import { Signature } from './signature';
 import { patientOf, usePersonName } from './summary';
 
@@ -69,12 +70,16 @@ function Tags({ of: { version, status, signer, superseded, withdrawn } }: { of: 
   );
 }
 
-function Version({ of: { summary, studies: [study], critical }, report }: { of: Case; report: Report }) {
+function Version({ of, report }: { of: Case; report: Report }) {
+  const { summary, studies: [study], critical } = of;
+  const outside = useOutsideFindings(of);
   const { t } = useText();
   const nameOf = usePersonName();
   const findingLine = useFindingLine();
   const address = (form: string) => caseAddress(summary.id, `reports/${report.version}/${form}`);
-  const raised = critical.filter(finding => Date.parse(finding.raised) <= Date.parse(report.time));
+  const isEarlier = (finding: { raised: string }) => Date.parse(finding.raised) <= Date.parse(report.time);
+  // The case has a notice for each of its own later findings, but none for those from outside.
+  const raised = [...(outside.data ?? []).filter(finding => !report.superseded || isEarlier(finding)), ...critical.filter(isEarlier)];
   const sections = sectionsFrom({
     ...report.text,
     critical: raised.map(findingLine).join('\n'),
@@ -84,6 +89,7 @@ function Version({ of: { summary, studies: [study], critical }, report }: { of: 
   const heading = report.superseded ? {} : { time: formatMinute(report.time), tags: <Tags of={report} /> };
   return (
     <div className="stack tight report-version">
+      <Failure error={outside.error} />
       {report.withdrawn && <Notice type="warning" title={t('caseReportWithdrawn')} />}
       {report.study_changed && <Notice type="warning" title={t('studyChangedSince')} />}
       <ReportView examination={study && { date: study.study_date, hospital: study.holder_name }} sections={sections} {...heading}>

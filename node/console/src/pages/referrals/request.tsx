@@ -11,6 +11,7 @@ import { type Search, SearchBox } from '../../components/search_box';
 import { formatDate } from '../../format';
 import { useText } from '../../i18n';
 import { useFindingLine } from '../consultation/critical';
+import { useOutsideFindings } from '../consultation/outside_findings';
 import { AgreementField } from '../consultation/request';
 import { PatientLabel } from '../patients/person';
 import { ReferralQuestions, saveForReferral, splitReplies } from '../screening/booking';
@@ -49,10 +50,11 @@ export function Refer({ subject, initial }: Partial<Props>) {
 export function ReferFromCase({ of }: { of: Case }) {
   const { t } = useText();
   const findingLine = useFindingLine();
+  const outside = useOutsideFindings(of).data ?? [];
   if (!of.outgoing || of.studies[0]?.withdrawn) return null;
   const report = of.reports.find(it => it.signer && !it.superseded && !it.withdrawn);
   const date = formatDate(of.studies[0]!.study_date);
-  const critical = of.critical.map(finding => t('rowCritical', { names: findingLine(finding) }));
+  const critical = [...outside, ...of.critical].map(finding => t('rowCritical', { names: findingLine(finding) }));
   const lines = [...critical, report?.text.impression, report?.text.advice].filter(Boolean);
   const reason = lines.length ? [`${t('examinedOn', { date })} ${of.studies[0]!.holder_name}`, ...lines].join('\n') : '';
   const urgency = critical.length ? 'emergency' : 'routine';

@@ -46,7 +46,7 @@ fn case_in<'a>(path: &[&'a str]) -> Option<&'a str> {
         // Unlike the names of the other routes, an ID or a number has a digit.
         [] => id.contains(|it: char| it.is_ascii_digit()),
         ["take" | "actions" | "fetches" | "marks" | "draft" | "report-checks" | "reports" | "signatures"]
-        | ["advice-checks" | "meeting" | "submissions"]
+        | ["advice-checks" | "meeting" | "submissions" | "outside-findings"]
         | ["attachments", _]
         | ["reports", _, "page" | "pdf"] => true,
         _ => false,

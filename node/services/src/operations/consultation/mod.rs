@@ -13,6 +13,7 @@ mod findings;
 mod marks;
 mod meetings;
 mod notices;
+mod outside_findings;
 mod pool;
 mod priors;
 mod quality;
