@@ -6,6 +6,7 @@ export const CONSULTATION_TEXT = {
   criticalStudyChanged: ['The study has changed: check the patient', '检查已变更，请核对患者'],
   caseMoved: ['The study belongs to another patient, not to {from}', '该检查不属于 {from}，已改归其他患者'],
   caseMovedTo: ['The study now belongs to {name} ({id}), not to {from}', '该检查已改归 {name}（{id}），不属于 {from}'],
+  outsideFindings: ['A critical finding was already raised for this study, and the report will state it', '该检查已报告过危急值，将记入本报告'],
   caseStudyLeft: ['The study was withdrawn from this case, so the case cannot be continued', '检查已从本申请中撤回，本申请不能继续办理'],
   caseStudyLeftHelp: [
     "If it was moved to another patient and back, its signed report is valid again. Open the images from the patient's page, and make a new request for any further reading.",

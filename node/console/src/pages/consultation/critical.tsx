@@ -6,14 +6,15 @@ import { useNames } from '../../api/catalogue';
 import { api, call, type Schema } from '../../api/client';
 import { type Case, useConsultationSettings, useStep } from '../../api/consultation';
 import { Contact } from '../../components/contact';
-import { Failure } from '../../components/feedback';
+import { Failure, Notice } from '../../components/feedback';
 import { Field, FormDialog, TextField } from '../../components/form';
-import { formatTime } from '../../format';
+import { formatMinute, formatTime } from '../../format';
 import { type TextKey, useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { DoctorState, useDoctors, useOpening } from '../critical/doctor';
 import { useChanges } from './changes';
 import { searchFindings } from './finding_search';
+import { useOutsideFindings } from './outside_findings';
 import { Countdown, usePersonName } from './summary';
 
 type Finding = Schema['CriticalAlert'];
@@ -111,6 +112,15 @@ export function CriticalFindings({ of }: { of: Case }) {
       {open && <open.Step of={of} finding={open.finding} onClose={() => setOpen(undefined)} />}
     </>
   );
+}
+
+/** Shows the reader what the report will state. Once it is signed, the report shows them. */
+export function OutsideFindings({ of }: { of: Case }) {
+  const { t } = useText();
+  const findingLine = useFindingLine();
+  const findings = useOutsideFindings(of).data ?? [];
+  const lines = findings.map(finding => `${findingLine(finding)} · ${formatMinute(finding.raised)}`);
+  return !!lines.length && <Notice type="warning" title={t('outsideFindings')} lines={lines} />;
 }
 
 function AcknowledgeDialog({ of, finding, onClose }: Props & { finding: Finding }) {

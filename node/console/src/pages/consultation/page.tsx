@@ -18,7 +18,7 @@ import { TeachFromCase } from '../teaching/adding';
 import { Interruption } from './banner';
 import { useIsVisible } from './changes';
 import { type Comparison, nextComparison } from './comparison';
-import { CriticalFindings } from './critical';
+import { CriticalFindings, OutsideFindings } from './critical';
 import { Discussion } from './discussion';
 import { Writing } from './editor';
 import { Heading } from './heading';
@@ -120,8 +120,9 @@ function CaseView({ of }: { of: Case }) {
   useShortcut('F8', next?.open);
   const hasImages = view?.uids.every(isViewable);
   const isAssigned = isOpenAssignment(of.summary.own);
+  const isSigned = of.reports.some(report => report.signer);
   // Whoever has nothing to write has come for the signed report.
-  const isAnswered = !isAssigned && of.reports.some(report => report.signer);
+  const isAnswered = !isAssigned && isSigned;
   const experts = !!of.assignments.length && <Card size="small" title={t('assignedExperts')}><Assignments of={of} /></Card>;
   const offers = <><ReferFromCase of={of} /><TeachFromCase of={of} /></>;
   const brief = (
@@ -137,8 +138,9 @@ function CaseView({ of }: { of: Case }) {
         <Interruption />
         {of.summary.alerts.includes('critical-undelivered') && <Notice type="error" title={withContacts(t('criticalUndelivered'), [of.summary.requester.site])} />}
         <CriticalFindings of={of} />
+        {!isSigned && <OutsideFindings of={of} />}
         <Doubt of={of} />
-        {!of.reports.some(report => report.signer) && <LostReport study={of.studies[0]!.study_uid} isReader={isAssigned || isRadiologist} />}
+        {!isSigned && <LostReport study={of.studies[0]!.study_uid} isReader={isAssigned || isRadiologist} />}
         <MaterialWanted of={of} />
         <News of={of} />
         <MinutesAfterSigning record={meeting.record} />
