@@ -17,7 +17,7 @@ use dicom_object::DefaultDicomObject;
 use serde_json::{from_value, json};
 use tessera_api as api;
 use tessera_api::algorithms::{AlgorithmMode, AlgorithmSettings};
-use tessera_base::time::{now_ms, rfc3339};
+use tessera_base::time::{beijing, now_ms};
 use tessera_dicom::identifiers::AeTitle;
 use tessera_dicom::multipart::{self, Event, Parser};
 use tessera_dicom::report::{self, BASIC_TEXT_SR, Content, Document, Subject};
@@ -108,7 +108,7 @@ fn finding(image: &DefaultDicomObject) -> anyhow::Result<Finding> {
     let text = |tag| anyhow::Ok(image.element(tag)?.to_str()?.trim_end_matches(['\0', ' ']).to_owned());
     let (study_uid, patient_id) = (text(tags::STUDY_INSTANCE_UID)?, text(tags::PATIENT_ID)?);
     let content = Content::Text(format!("体部中心在前后方向偏离图像中心 {:.1} mm", offset_mm(image)?.abs()));
-    let time = rfc3339(now_ms())[..16].replace('T', " ");
+    let time = beijing(now_ms())[..16].to_owned();
     let document = Document { title: "摆位质控".into(), author: String::new(), time, content };
     let subject = Subject { study_uid, patient_id, ..Subject::default() };
     Ok(Finding(report::write(&subject, REPORT_SERIES, REPORT, &document)?))
