@@ -95,6 +95,10 @@ impl Store {
         is_copied
     }
 
+    pub(super) fn has_continuous_copy(&self) -> bool {
+        self.journal.shipping.copy.get().is_some()
+    }
+
     /// Since when awaited changes are acknowledged without the copy.
     pub fn uncopied_since(&self) -> Option<UnixMillis> {
         *lock(&self.journal.shipping.failing_since)

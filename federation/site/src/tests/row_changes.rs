@@ -36,6 +36,34 @@ fn a_removed_row_takes_its_studies_out_of_that_history() {
     assert_eq!(studies_at_b(&world, "hospital:HOSPITAL-A/A1"), [STUDY]);
 }
 
+/// The row is back, so only the journal can tell the restored node why the record is withdrawn.
+#[test]
+fn a_study_is_registered_again_wherever_a_lost_machine_stopped_replacing_its_record() {
+    for rounds in 1..=3 {
+        for is_last_round_sent in [true, false] {
+            let mut world = World::with_study();
+            world[A].load_rows(&[ROW]);
+            store_study(&world);
+            let backup = world.backup_of(A);
+            world[A].remove_rows(&[ROW]);
+            for _ in 0..rounds {
+                world.commit();
+                world[A].register_quiet();
+            }
+            if is_last_round_sent {
+                world.commit();
+            }
+            world.restore_from(A, &backup);
+            world[A].load_rows(&[ROW]);
+            world.journal(A);
+            world[A].confirm_restrictions();
+            world.register(A);
+            world.register(A);
+            assert_eq!(studies_at_b(&world, PERSON), [STUDY], "{rounds} rounds, sent: {is_last_round_sent}");
+        }
+    }
+}
+
 #[test]
 fn an_accepted_change_of_name_links_the_earlier_study_to_a_row_with_the_new_name() {
     let world = World::with_study();

@@ -155,6 +155,19 @@ impl Store {
         lock(&self.journal.filing_failure).clone()
     }
 
+    pub(crate) fn has_journal_copy(&self) -> bool {
+        self.journal.files.get().is_some() || self.has_continuous_copy()
+    }
+
+    /// Brings the new entries into the files and the continuous copy. One that is out of order is reported, not awaited.
+    pub(crate) async fn copy_journal(&self) -> Result<()> {
+        if self.filing_failure().is_none() {
+            self.file_new_entries().await?;
+        }
+        self.copied().await;
+        Ok(())
+    }
+
     /// Files the new entries, if there are any.
     pub(crate) async fn file_new_entries(&self) -> Result<()> {
         let may_have = self.journal.files.get().is_some() && self.journal.unfiled.load(Ordering::SeqCst) > 0;

@@ -6,14 +6,13 @@ use tessera_storage::engine::Batch;
 use super::Registrar;
 use crate::Result;
 use crate::catalogue;
-use crate::store::journal::wire::Kind;
 
 impl Registrar {
     /// Forgets a registration that this node replaced after the backup. Otherwise its study would count as withdrawn.
     pub(super) fn forget_if_replaced(&self, uid: &str) -> Result<()> {
         if self.store.restored().is_some()
             && let Some(known) = self.registrations.get(uid)?
-            && self.store.restriction::<String>(Kind::ReplacedRecord, known.record.as_bytes())?.is_some()
+            && self.is_replaced(known.record)?
             && machine::tag(self.ledger.state(), &known.tag)?.is_some_and(|record| record.withdrawn.is_some())
             && !self.registrations.has_erasure_decision(uid)?
             && self.registrations.withdrawals(uid)?.pending.is_none()

@@ -71,8 +71,7 @@ impl Registrar {
             for record in
                 BTreeSet::from_iter(history.studies.iter().filter(|it| is_new(it)).map(|it| it.details.record))
             {
-                if is_corrected || self.store.restriction::<String>(Kind::ReplacedRecord, record.as_bytes())?.is_some()
-                {
+                if is_corrected || self.is_replaced(record)? {
                     withdrawals.earlier.push((identifier.clone(), record));
                     WITHDRAWALS.write(&self.store, uid, &withdrawals)?;
                 }

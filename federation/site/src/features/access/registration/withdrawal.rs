@@ -1,7 +1,11 @@
 //! Withdraws the record of a study that was corrected or is registered under the wrong identifier, so that the study
 //! can be registered again, and of one that was deleted in its PACS.
+//!
+//! The ledger does not say why a record was withdrawn, and a restored node that finds no reason never registers the study
+//! again. So the reason is in the journal's copies before the withdrawal leaves this node.
 
 use tessera_consensus::Lane;
+use tessera_federation::RecordId;
 use tessera_federation::blind::{Binding, Part};
 use tessera_federation::history::{self, FoundStudy};
 use tessera_federation::wire::Format;
@@ -35,7 +39,11 @@ impl Registrar {
         }
         let is_deleted = declared::is_deleted(self.catalogue.view(), uid)?;
         if !is_corrected && !is_deleted && withdrawals.pending.is_none() {
-            if self.registrations.is_withdrawn(uid)? || !self.identities.is_misplaced(&known.identifier, resolution)? {
+            if self.registrations.is_withdrawn(uid)? {
+                return Ok(true);
+            }
+            // Once decided, a replacement is completed: a lost machine's withdrawal may yet reach the ledger.
+            if !self.is_replaced(known.record)? && !self.identities.is_misplaced(&known.identifier, resolution)? {
                 return Ok(true);
             }
             // The study stays findable under a usable identifier for as long as the new key cannot be obtained.
@@ -76,6 +84,9 @@ impl Registrar {
             self.registrations.put_rejected(&mut batch, &known.study, &foreign.to_string());
             return self.close_foreign(study, batch);
         }
+        if !self.secure_reason(found.details.record, &known.study).await? {
+            return Ok(());
+        }
         let (key, site) = (self.keys.for_writing(&known.identifier).await?, &known.site);
         let (allocator, mut rng) = (self.commands.allocator(), self.runtime.rng());
         let slot = allocator.next_free(&key, site, v1::AMENDMENT, Lane::Bulk)?;
@@ -86,15 +97,33 @@ impl Registrar {
         let details =
             AmendmentDetails::new(record, site.clone(), self.clock.now(), AmendmentChange::Withdraw, manifest);
         let sealed = key.seal_format(Binding::tag(v1::AMENDMENT, Part::Details, &slot.tag), &details, &mut rng);
-        // No correction tells a restored node why a record under the wrong identifier was withdrawn.
-        let view = self.catalogue.view();
-        if !holds::is_corrected(view, &known.study)? && !declared::is_deleted(view, &known.study)? {
-            self.store.restrict(&mut batch, Kind::ReplacedRecord, record.as_bytes(), &known.study);
-        }
         withdrawals.pending = Some(slot.tag);
         WITHDRAWALS.put(&self.store, &mut batch, &known.study, &withdrawals);
         let draft = CommandContext::None.draft(Lane::Bulk, v1::AMENDMENT, public.to_bytes(), Some(sealed.to_bytes()));
         allocator.enqueue(draft, batch).map(drop)
+    }
+
+    /// Whether the journal says that a record ends only so that its study can be registered again.
+    pub(super) fn is_replaced(&self, record: RecordId) -> Result<bool> {
+        Ok(self.store.restriction::<String>(Kind::ReplacedRecord, record.as_bytes())?.is_some())
+    }
+
+    /// Brings the reason for a withdrawal into the journal's copies. Returns `false` if the next round does so.
+    async fn secure_reason(&self, record: RecordId, uid: &str) -> Result<bool> {
+        let view = self.catalogue.view();
+        let has_reason =
+            holds::is_corrected(view, uid)? || declared::is_deleted(view, uid)? || self.is_replaced(record)?;
+        if !has_reason {
+            let mut batch = Batch::new();
+            self.store.restrict(&mut batch, Kind::ReplacedRecord, record.as_bytes(), &uid);
+            self.store.submit(batch)?;
+            // The reasons of all this round's studies are then copied together.
+            if self.store.has_journal_copy() {
+                self.catalogue.wake_registrar();
+                return Ok(false);
+            }
+        }
+        self.store.copy_journal().await.map(|()| true)
     }
 
     /// The record is withdrawn or erased, so the study counts as unregistered. Its next record includes every correction so far.
