@@ -126,7 +126,8 @@ fn a_grave_report_comes_first_and_a_sensitive_one_shows_nothing() {
         let row = alliance.row(CLINIC, &doctor, id)?;
         Some((row.critical.len(), row.report?.risk))
     };
-    assert_eq!(orders(), [[critical.as_str(), &serious, &abnormal, &plain]; 2]);
+    // On the home page, the console sorts the rows that are not grave.
+    assert_eq!(orders(), [[critical.as_str(), &serious, &plain, &abnormal], [&critical, &serious, &abnormal, &plain]]);
     assert_eq!(
         [marks(&critical), marks(&serious), marks(&plain)],
         [Some((1, Risk::Serious)), Some((0, Risk::Serious)), Some((0, Risk::Unmarked))]
@@ -134,7 +135,8 @@ fn a_grave_report_comes_first_and_a_sensitive_one_shows_nothing() {
     assert_eq!(alliance.todays_quote(Role::Physician).as_deref(), Some(CANCER));
 
     studies.iter().for_each(|study| alliance.mark(study));
-    assert_eq!(orders(), [[abnormal.as_str(), &serious, &critical, &plain]; 2], "the order would betray them");
+    let unrevealing = [[plain.as_str(), &abnormal, &serious, &critical], [&abnormal, &serious, &critical, &plain]];
+    assert_eq!(orders(), unrevealing, "the order would betray them");
     assert!([&critical, &serious].iter().all(|id| alliance.row(CLINIC, &doctor, id).is_none()));
     assert_eq!(alliance.todays_quote(Role::Physician).as_deref(), Some(NO_MASS));
 }

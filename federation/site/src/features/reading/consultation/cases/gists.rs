@@ -158,6 +158,22 @@ impl Cases {
         shown.unwrap_or_default().gravity()
     }
 
+    /// Like [`Self::gravity`], but only a report that reads as serious or has a critical finding costs reads of the disk.
+    /// The others tie.
+    pub(crate) fn rough_gravity<'a>(&'a self, caller: &'a Caller) -> impl Fn(&Case) -> Gravity + 'a {
+        let settings = self.writer.standards.consultation_settings().ok();
+        let reads_as_serious = move |case: &Case| {
+            let Some((signed, settings)) = case.state.signed().zip(settings.as_ref()) else { return false };
+            let text = &signed.report.text;
+            gist(&text.impression, &text.advice, &settings.value.critical)
+                .is_some_and(|gist| gist.risk == Risk::Serious)
+        };
+        move |case: &Case| {
+            let may_be_grave = !case.state.critical.is_empty() || reads_as_serious(case);
+            if may_be_grave { self.gravity(caller, case) } else { Gravity::of(None) }
+        }
+    }
+
     fn direct_labels(&self, study: &str) -> Result<Vec<String>> {
         Ok(self.direct_findings(study)?.into_iter().map(|finding| StudyFinding::from(finding).label()).collect())
     }

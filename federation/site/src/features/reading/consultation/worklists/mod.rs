@@ -264,7 +264,7 @@ impl Worklists {
             cases.retain(|it| !unsigned.contains_key(&it.id()));
             cases.extend(unsigned.into_values());
         }
-        cases.sort_by_cached_key(|case| self.rank(caller, case));
+        cases.sort_by_cached_key(|case| self.rank(caller, case, self.cases.gravity(caller, case)));
         cases
     }
 

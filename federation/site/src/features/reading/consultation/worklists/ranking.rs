@@ -35,9 +35,7 @@ pub(super) struct Rank {
 }
 
 impl Worklists {
-    /// A new report costs reads of the disk.
-    pub(super) fn rank(&self, caller: &Caller, case: &Case) -> Rank {
-        let gravity = self.cases.gravity(caller, case);
+    pub(super) fn rank(&self, caller: &Caller, case: &Case, gravity: Gravity) -> Rank {
         Rank {
             tier: self.tier(caller, case, gravity),
             gravity,

@@ -39,7 +39,9 @@ impl Worklists {
                 || (it.state.meeting.is_open && self.alerts(caller, it).contains(&Alert::Meeting))
         };
         alerting.retain(is_callers);
-        alerting.sort_by_cached_key(|case| self.rank(caller, case));
+        // It only chooses the page, whose rows the console merges with other work by what they show.
+        let gravity = self.cases.rough_gravity(caller);
+        alerting.sort_by_cached_key(|case| self.rank(caller, case, gravity(case)));
         own.extend(alerting.into_iter().take(PAGE));
         let more_requested = alerted - (own.len() - assigned);
 
