@@ -50,7 +50,7 @@ pub struct RestrictionStatus {
     pub damaged_files: u64,
     /// Every restriction is in the ledger, the backup directory or a continuous copy.
     pub has_copy: bool,
-    /// The accession numbers, or else UIDs, of the studies whose corrected report must be sent again.
+    /// The accession numbers, or else UIDs, of the studies whose report or its correction must be signed or sent again.
     pub lost_reports: Vec<String>,
     /// The numbers of the cases whose dispute must be recorded again, or their IDs if the case is lost too.
     pub lost_disputes: Vec<String>,

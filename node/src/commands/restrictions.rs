@@ -81,8 +81,10 @@ async fn carried(listing: Listing, accept: Option<String>) -> anyhow::Result<()>
 
 fn print_losses(status: &RestrictionStatus) {
     for study in &status.lost_reports {
-        tell!("The corrected report of {study} is lost, and the earlier one is withheld.");
-        tell!("Have its signer correct it again in the case. If it came from the RIS, have the RIS send it again.");
+        tell!("The current report of {study} is lost, and any earlier version is withheld.");
+    }
+    if !status.lost_reports.is_empty() {
+        tell!("Have the radiology department sign each again. If it came from the RIS, have the RIS send it again.");
     }
     for referral in &status.lost_referrals {
         tell!("A referral is lost: {referral}. Have its doctor send it again, unless that is done.");

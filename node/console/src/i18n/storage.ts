@@ -101,8 +101,8 @@ export const STORAGE_TEXT = {
     '确认前，暂停向外院提供影像，云胶片暂停，新检查暂不写入联盟索引；本院阅片和紧急调阅不受影响。',
   ],
   restoreLostReports: [
-    'The corrected reports of these studies were lost in the restore, and the earlier ones are withheld. Have their signers correct them again, or the RIS resend those that came from it.',
-    '以下检查的更正报告在恢复时丢失，原报告已停用。在本系统签发的，请签发医师重新更正并签发；来自 RIS 的，请从 RIS 重新发送。',
+    'The current reports of these studies were lost in the restore, and any earlier versions are withheld. Have the radiology department sign them again, or the RIS resend those that came from it.',
+    '以下检查的最新报告在恢复时丢失；如有旧版本，已停用。在本系统签发的，请影像科重新签发；来自 RIS 的，请从 RIS 重新发送。',
   ],
   restoreLostDisputes: [
     "The disputes in these cases were lost in the restore; their patients' studies cannot be deleted. Have a clinician record them again. If a case is lost too, request and report it again first.",

@@ -6,6 +6,8 @@ use tessera_api::restrictions::{
 };
 use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
+use tessera_site::catalogue::Description;
+use tessera_site::internal::missing_reports;
 use tessera_site::message;
 use tessera_site::text::Message;
 
@@ -51,12 +53,27 @@ impl Node {
     }
 }
 
+impl Context {
+    /// The accession numbers, or else UIDs, of the studies whose report or its correction is lost. It may block.
+    fn lost_reports(&self) -> tessera_site::Result<Vec<String>> {
+        let mut studies = self.site().base.catalogue.lost_reports()?;
+        for study in missing_reports(self.site()).lost(&self.caller)? {
+            if studies.iter().all(|listed| listed.study != study.study) {
+                studies.push(study);
+            }
+        }
+        studies.retain(|study| self.may_name(&study.study));
+        let name = |study: Description| if study.accession.is_empty() { study.study } else { study.accession };
+        Ok(studies.into_iter().map(name).collect())
+    }
+}
+
 impl RestrictionApi for Context {
     async fn restriction_status(&self) -> Result<RestrictionStatus> {
         let node = self.node.clone();
         let has_copy = spawn_blocking(move || node.are_restrictions_copied()).await??;
-        let catalogue = self.site().base.catalogue.clone();
-        let lost = spawn_blocking(move || catalogue.lost_reports()).await??.into_iter();
+        let context = self.clone();
+        let lost_reports = spawn_blocking(move || context.lost_reports()).await??;
         let (retention, caller) = (self.site().retention.clone(), self.caller.clone());
         let disputes = spawn_blocking(move || retention.lost_disputes(&caller)).await??;
         let (referrals, caller) = (self.site().exchange.referrals.clone(), self.caller.clone());
@@ -75,10 +92,7 @@ impl RestrictionApi for Context {
             lost_referrals: referrals
                 .map(|it| format!("{} {} ({} → {})", rfc3339(it.at_ms), it.user, it.from, it.to))
                 .collect(),
-            lost_reports: lost
-                .filter(|it| self.may_name(&it.study))
-                .map(|it| if it.accession.is_empty() { it.study } else { it.accession })
-                .collect(),
+            lost_reports,
         })
     }
 

@@ -5,12 +5,14 @@
 
 use std::sync::Arc;
 
+use tessera_clinical::Day;
 use tessera_clinical::facts::is_report;
 use tessera_consensus::UnixMillis;
 use tessera_federation::history::{self, FoundStudy};
+use tessera_federation::machine;
 
 use crate::catalogue::retired::{self, Retired};
-use crate::catalogue::{self, Catalogue};
+use crate::catalogue::{self, Catalogue, Description};
 use crate::features::assessment::Assessor;
 use crate::features::audit::{Audit, AuditGap};
 use crate::features::consultation::{Case, CaseBook};
@@ -20,6 +22,10 @@ use crate::ledger::Ledger;
 use crate::patient_keys::PatientKeys;
 use crate::store::Store;
 use crate::{Caller, Result, SiteConfig};
+
+/// The list of lost reports covers the studies from this long before the lost period.
+const REPORTED_WITHIN_DAYS: i32 = 14;
+const SEARCHED_MAX: usize = 20_000;
 
 /// What became of the report of a study that has none.
 #[derive(Clone, Copy, Debug)]
@@ -64,6 +70,31 @@ impl MissingReports {
         let objects = catalogue::objects_of(self.catalogue.view(), uid, None)?;
         let current = reports::current(&*self.assessor.images, &objects)?;
         Ok(current.is_empty().then_some(fate))
+    }
+
+    /// The recent studies whose reports the latest restore has certainly lost, the newest first. It may block.
+    pub fn lost(&self, caller: &Caller) -> Result<Vec<Description>> {
+        let Some(period) = self.audit.gaps()?.pop() else { return Ok(Vec::new()) };
+        let first = Day::at(period.from.unwrap_or(period.until).0, 0).plus(-REPORTED_WITHIN_DAYS);
+        let last = Day::at(period.until.0, 0).plus(1);
+        let view = self.catalogue.view();
+        let mut lost = Vec::new();
+        for (_, uid) in catalogue::studies_by_date(view, &first.compact(), &last.compact(), SEARCHED_MAX)? {
+            if self.may_have_lost(&uid)? && matches!(self.fate(caller, &uid)?, Some(ReportFate::Lost(_))) {
+                lost.extend(catalogue::study(view, &uid)?.map(|study| study.description));
+            }
+        }
+        Ok(lost)
+    }
+
+    /// A cheap test: the study has no report, and the ledger has another revision than the one that this node knows.
+    fn may_have_lost(&self, uid: &str) -> Result<bool> {
+        if self.assessor.get(uid)?.is_some_and(|assessment| assessment.reports > 0) {
+            return Ok(false);
+        }
+        let Some(registration) = self.registrations.get(uid)? else { return Ok(false) };
+        let record = machine::tag(self.ledger.state(), &registration.tag)?;
+        Ok(registration.revision > 1 || record.is_some_and(|record| record.ended.is_some()))
     }
 
     /// What the restores after a time may have lost. The latest one that has lost a report decides.

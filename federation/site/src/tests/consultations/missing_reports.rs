@@ -49,6 +49,11 @@ impl Alliance {
         }
     }
 
+    fn listed_as_lost(&self) -> Vec<String> {
+        let lost = missing_reports(&self[CLINIC]).lost(&self[CLINIC].caller()).unwrap();
+        lost.into_iter().map(|description| description.study).collect()
+    }
+
     fn fate(&self, study: &str) -> &'static str {
         self.fate_told(&self.user("doctor").1, study)
     }
@@ -62,6 +67,7 @@ fn a_lost_report_is_told_until_it_is_signed_again() {
     alliance.sign_and_publish(&id);
     alliance.roll_back(&backup);
     assert_eq!([CHEST, HEAD].map(|study| alliance.fate(study)), ["lost", ""]);
+    assert_eq!(alliance.listed_as_lost(), [CHEST]);
     let stranger = Caller { site: site_id("village"), ..alliance[CLINIC].signed_in("nurse", Role::Nurse) };
     assert_eq!(alliance.fate_told(&stranger, CHEST), "");
 
@@ -70,6 +76,7 @@ fn a_lost_report_is_told_until_it_is_signed_again() {
     assert_eq!(alliance.fate(CHEST), "lost", "also once the study is published without it");
     alliance.read("head", &id);
     assert_eq!(alliance.fate(CHEST), "");
+    assert!(alliance.listed_as_lost().is_empty());
 }
 
 #[test]
@@ -87,6 +94,7 @@ fn a_study_that_is_sent_again_shows_the_loss_of_its_report() {
     alliance.roll_back(&backup);
     send(&alliance);
     assert_eq!(alliance.fate(LATER), "lost");
+    assert_eq!(alliance.listed_as_lost(), [LATER]);
 }
 
 #[test]

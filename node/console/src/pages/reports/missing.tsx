@@ -12,11 +12,13 @@ const useMissingReport = (study: string) => useQuery({
 
 const isLoss = (missing: Schema['MissingReport']) => missing.cause === 'lost' || missing.cause === 'possibly-lost';
 
+/** `advice` is for a certain loss. */
 function Loss({ of, advice }: { of: Schema['MissingReport']; advice: string }) {
   const { t } = useText();
   const until = formatMinute(of.lost_until);
   const period = of.lost_from ? t('reportsLostBetween', { from: formatMinute(of.lost_from), until }) : t('reportsLostBefore', { until });
-  return <Notice type="warning" title={t(of.cause === 'lost' ? 'reportLost' : 'reportPossiblyLost')} lines={[period, advice]} />;
+  if (of.cause === 'lost') return <Notice type="warning" title={t('reportLost')} lines={[period, advice]} />;
+  return <Notice type="info" title={t('reportPossiblyLost')} lines={[period, t('reportPossiblyLostAdvice')]} />;
 }
 
 /** Stands in place of a study's reports. */
