@@ -67,6 +67,8 @@ struct Seen {
     epoch: Epoch,
     /// The epoch that the operators ended last, and how many of its entries count. Who was away has the others yet.
     void: Option<(Epoch, LedgerSize)>,
+    /// How often the operators have begun a new epoch.
+    recoveries: u32,
     certified: LedgerSize,
     /// Whose machine was put back from an old copy.
     put_back: BTreeSet<Host>,
@@ -109,12 +111,18 @@ impl Oracle {
     pub fn begins_anew(&self) {
         let seen = &mut *lock(&self.seen);
         seen.divided = false;
+        seen.recoveries += 1;
         let certified = seen.certified;
         seen.void = Some((seen.epoch, certified));
         seen.history.truncate(certified.0 as usize + 1);
         seen.receipts.retain(|index, _| certified.contains(*index));
         self.clients.forget_behind(certified);
         self.pace.forget_behind(certified);
+    }
+
+    /// An answer binds the core only if this number has not changed since the submission was sent.
+    pub(crate) fn recoveries(&self) -> u32 {
+        lock(&self.seen).recoveries
     }
 
     /// What an operator's node states to be certified, in a world where that may be an old note.

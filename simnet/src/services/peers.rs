@@ -191,7 +191,13 @@ impl Peers for SimulatedPeers {
         Box::pin(async move {
             let to = self.host_of(&node);
             self.observe_sent(&submissions);
+            let recoveries = self.world.oracle.recoveries();
             match self.request(to, |number| Message::Submit { number, submissions: submissions.clone() }).await? {
+                // The site gets it, but the recovery may have voided its entries.
+                Message::Submitted { results, .. } if self.world.oracle.recoveries() != recoveries => {
+                    self.world.journal.event("answer from before a recovery", &[&self.host.bytes()]);
+                    Ok(results.into_iter().map(SubmitOutcome::from).collect())
+                }
                 Message::Submitted { results, .. } => Ok(self.observe_results(to, &submissions, results)),
                 _ => Err(PeerError("the connection broke".into())),
             }
