@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use tessera_consensus::UnixMillis;
 use tessera_policy::Identifier;
-use tessera_policy::internal::Age;
 
 pub use crate::features::accounts::confirmation::second_person_of_look;
 pub use crate::features::assessment::origin_review::{OriginCorrection, correct_origin, made_elsewhere};
@@ -41,6 +40,7 @@ pub use crate::features::missing_reports::{MissingReports, ReportFate};
 pub use crate::features::orders::authorship::{Answer, Author, Limit, NewAnswers, Save};
 pub use crate::features::orders::conditions::conditions_of;
 pub use crate::features::orders::order::awaits_first_check;
+pub use crate::features::patients::child_ages::StatedAge;
 pub use crate::features::policy::kinds::DocumentKind;
 pub use crate::features::policy::revisions::{Edit, Revision, Revisions};
 pub use crate::features::recognition::assumptions::{Assumption, assumption_of, reject_assumption};
@@ -74,9 +74,9 @@ pub async fn sign_off(site: &Site) -> crate::Result<()> {
     crate::features::sign_off::sign_off(&base.completeness.liveness, &base.catalogue, &*base.ports.runtime).await
 }
 
-/// Takes the age that a message states. It fails for a child under a patient ID that may be its mother's.
-pub async fn report_age(site: &Site, program: &Caller, patient: &PatientRecord, age: Age) -> Result<()> {
-    site.feeds.identity.report_age(program, patient, age).await
+/// Takes the age that a message states. It fails for a child under a patient ID that stays linked to its mother.
+pub async fn report_age(site: &Site, program: &Caller, patient: &PatientRecord, stated: StatedAge) -> Result<()> {
+    site.feeds.identity.report_age(program, patient, stated).await
 }
 
 pub fn leases(site: &Site) -> &Arc<Leases> {

@@ -7,6 +7,8 @@ use crate::newborn::{GENERATION_YEARS_MIN, first_year_as_parent, may_be_of_paren
 /// Under this age, a child is often registered with a parent's passport or insurance card.
 const INFANT_YEARS: u16 = 2;
 const MINUTES_IN_YEAR: f64 = 525_600.0;
+const DAYS_IN_YEAR_MAX: u16 = 366;
+const NEONATAL_DAYS: u16 = 28;
 /// How each unit begins, and how many of it make a year. The first match counts.
 const UNITS: [(&[&str], f64); 6] = [
     (&["岁", "周岁", "歲", "年", "Y", "A"], 1.0),
@@ -19,26 +21,32 @@ const UNITS: [(&[&str], f64); 6] = [
 /// What may stand before the number.
 const QUALIFIERS: [&str; 6] = ["<", "不足", "不满", "小于", "生后", "约"];
 
-/// An age in whole years. It is personal data, so it has no `Debug`.
+/// An age, as precisely as it was stated. It is personal data, so it has no `Debug`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Age {
     pub(super) years: u16,
+    days_max: u16,
 }
 
 impl Age {
     pub fn from_years(years: u16) -> Self {
-        Self { years }
+        Self { years, days_max: years.saturating_add(1).saturating_mul(DAYS_IN_YEAR_MAX) }
     }
 
     pub fn years(self) -> u16 {
         self.years
     }
 
+    /// At most how many days old the patient is: an age counts only completed units.
+    pub fn days_max(self) -> u16 {
+        self.days_max
+    }
+
     /// Reads `35`, `0`, `3天`, `1岁3月`, `003D`, or a value followed by its unit. `-1` and placeholders are none.
     pub fn read(text: &str) -> Option<Self> {
         let text = fold(text).to_uppercase().replace(' ', "");
         if text.starts_with("新生") {
-            return Some(Self { years: 0 });
+            return Some(Self { years: 0, days_max: NEONATAL_DAYS });
         }
         let text = QUALIFIERS.iter().find_map(|qualifier| text.strip_prefix(qualifier)).unwrap_or(&text);
         let unit = text.trim_start_matches(|character: char| character.is_ascii_digit() || character == '.');
@@ -47,7 +55,8 @@ impl Age {
             "" => 1.0,
             _ => UNITS.iter().find(|(names, _)| names.iter().any(|name| unit.starts_with(name)))?.1,
         };
-        Some(Self { years: (count / in_year) as u16 })
+        let days_max = ((count + 1.0) * f64::from(DAYS_IN_YEAR_MAX) / in_year).ceil();
+        Some(Self { years: (count / in_year) as u16, days_max: days_max as u16 })
     }
 
     /// The same for a value whose unit has a field of its own. A unit that is a code or a placeholder is left out.

@@ -23,6 +23,11 @@ pub(crate) fn is_marked(view: &dyn View, study: &str) -> Result<bool, CatalogueE
     Ok(keys::read::<bool>(view, &mark_key(study))?.unwrap_or(false))
 }
 
+/// Whether an operator has found that the study is the adult's.
+pub(crate) fn is_dismissed(view: &dyn View, study: &str) -> Result<bool, CatalogueError> {
+    Ok(keys::read::<bool>(view, &mark_key(study))? == Some(false))
+}
+
 /// Records that the age is wrong. A resend does not mark the study again.
 pub(crate) fn dismiss(batch: &mut Batch, study: &str) {
     keys::store(batch, mark_key(study), &false);

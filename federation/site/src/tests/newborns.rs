@@ -1,10 +1,12 @@
 //! A newborn under its mother's document or patient ID, from files and feeds.
 
+use tessera_clinical::Day;
 use tessera_policy::internal::Age;
 
-use super::harness::{A, World, identifier, image_of, ok, patient, ready};
-use crate::catalogue::Description;
+use super::harness::{A, B, World, identifier, image_of, ok, patient, ready};
+use crate::catalogue::{self, Description};
 use crate::features::identity::PatientRecord;
+use crate::features::patients::child_ages::StatedAge;
 
 const MOTHER: &str = "resident:000000198001010021";
 const CHILD: &str = "resident:000000202506010026";
@@ -12,6 +14,11 @@ const CHILD: &str = "resident:000000202506010026";
 fn record(id: &str, name: &str, born: &str) -> PatientRecord {
     let (issuer, sex) = ("TRIAL".into(), "F".into());
     PatientRecord { issuer, patient_id: id.into(), name: name.into(), sex, birth_date: born.into() }
+}
+
+/// The age in the message with this number.
+fn stated(age: &str, day: &str, message: u8) -> StatedAge {
+    StatedAge { age: Age::read(age).expect("an age"), day: Day::parse(day), message: [message; 32] }
 }
 
 fn is_linked(world: &World, id: u32, number: &str) -> bool {
@@ -72,14 +79,15 @@ fn removing_a_childs_birth_date_does_not_link_it_to_the_mother() {
 }
 
 #[test]
-fn a_childs_age_counts_until_a_message_states_an_adults() {
+fn without_studies_a_childs_age_counts_until_a_message_states_an_adults() {
     let world = World::new();
     let feed = &world[A].feeds.identity;
     let caller = world[A].caller();
     let documents = [MOTHER.to_owned()];
     let as_mother = |id: &str| record(id, "测试", "19800101");
     let report = |id: &str| ok(feed.report_patient(&caller, (&as_mother(id), &documents), ""));
-    let state_age = |id: &str, years: u16| ready(feed.report_age(&caller, &as_mother(id), Age::from_years(years)));
+    let state_age =
+        |id: &str, years: u16| ready(feed.report_age(&caller, &as_mother(id), stated(&years.to_string(), "", 0)));
 
     // Her only patient ID stays hers.
     report("1");
@@ -103,6 +111,122 @@ fn a_childs_age_counts_until_a_message_states_an_adults() {
     state_age("3", 46).unwrap();
     report("3");
     assert!(is_linked(&world, 2, CHILD) && is_linked(&world, 3, MOTHER));
+}
+
+const BEFORE_BIRTH: &str = "1.9.1";
+const AFTER_BIRTH: &str = "1.9.2";
+const LATER: &str = "1.9.3";
+
+fn store_as_mother(world: &World, study: &str, day: &str) {
+    world[A].store_quiet(Description {
+        patient_name: "测试".into(),
+        birth_date: "19800101".into(),
+        study_date: day.into(),
+        ..image_of(study, "TRIAL", "1")
+    });
+}
+
+fn link_to_mother(world: &World) {
+    let mother = record("1", "测试", "19800101");
+    ok(world[A].feeds.identity.report_patient(&world[A].caller(), (&mother, &[MOTHER.to_owned()]), ""));
+}
+
+fn report_age(world: &World, age: StatedAge) -> Result<(), &'static str> {
+    let reported = ready(world[A].feeds.identity.report_age(&world[A].caller(), &record("1", "", ""), age));
+    reported.map_err(|error| error.code())
+}
+
+/// What another hospital finds under the mother's number, once the ledger is up to date.
+fn mothers_history(world: &World) -> Vec<String> {
+    world[A].identity.review.reconciler.update_doubts().expect("a working disk");
+    world.register(A);
+    world.register(A);
+    let entries = world[B].history_of(&identifier(MOTHER), "li.wei").studies;
+    let shown = entries.iter().filter_map(|entry| entry.study.as_ref());
+    let mut uids = Vec::from_iter(shown.map(|study| study.study_uid.as_str().to_owned()));
+    uids.sort();
+    uids
+}
+
+fn under_review(world: &World) -> Vec<String> {
+    let issues = ok(world[A].identity.review.issues(&world[A].caller(), 10)).items;
+    assert!(issues.iter().all(|issue| issue.patient == patient(1)));
+    issues.into_iter().flat_map(|issue| issue.studies).map(|study| study.study).collect()
+}
+
+#[test]
+fn a_childs_study_stays_out_of_the_mothers_history_in_any_order() {
+    #[derive(Clone, Copy, Debug)]
+    enum Step {
+        Link,
+        Study,
+        ChildsAge,
+    }
+    use Step::{ChildsAge, Link, Study};
+    for steps in [
+        [Link, Study, ChildsAge],
+        [Study, Link, ChildsAge],
+        [Link, ChildsAge, Study],
+        [Study, ChildsAge, Link],
+        [ChildsAge, Link, Study],
+        [ChildsAge, Study, Link],
+    ] {
+        let world = World::new();
+        for step in steps {
+            match step {
+                Link => link_to_mother(&world),
+                Study => store_as_mother(&world, AFTER_BIRTH, "20260527"),
+                // It is refused while the patient ID is hers.
+                ChildsAge => _ = report_age(&world, stated("0", "", 1)),
+            }
+            world.register(A);
+        }
+        assert!(mothers_history(&world).is_empty(), "{steps:?}");
+        // An information system computes this from her birth date.
+        report_age(&world, stated("46", "", 2)).expect("an adult's age");
+        link_to_mother(&world);
+        assert!(mothers_history(&world).is_empty(), "{steps:?}");
+        assert_eq!(under_review(&world), [AFTER_BIRTH], "{steps:?}");
+    }
+}
+
+#[test]
+fn under_the_mothers_own_id_a_person_decides_on_the_studies_since_the_birth() {
+    const REFUSED: Result<(), &str> = Err("identity.newborn_under_parent");
+    let mut world = World::new();
+    link_to_mother(&world);
+    store_as_mother(&world, BEFORE_BIRTH, "20260331");
+    store_as_mother(&world, AFTER_BIRTH, "20260520");
+    assert_eq!(mothers_history(&world), [BEFORE_BIRTH, AFTER_BIRTH]);
+
+    let age = stated("3天", "20260520", 1);
+    assert_eq!(report_age(&world, age), REFUSED);
+    world.restart(A);
+    store_as_mother(&world, LATER, "20260527");
+    assert_eq!(mothers_history(&world), [BEFORE_BIRTH]);
+    assert_eq!(under_review(&world), [AFTER_BIRTH, LATER]);
+    let study = catalogue::study(world[A].base.catalogue.view(), AFTER_BIRTH).expect("a working disk");
+    let hers = [patient(1), identifier(MOTHER)];
+    assert!(!world[A].identity.review.identities.belongs_to(&study.expect("a study"), &hers));
+    assert_eq!(report_age(&world, age), REFUSED);
+
+    confirm_name(&world, 1, "测试").expect("a confirmation");
+    assert_eq!(report_age(&world, age), Ok(()));
+    assert_eq!(mothers_history(&world), [BEFORE_BIRTH, AFTER_BIRTH, LATER]);
+
+    // Another message is refused again, but the decided studies stay hers.
+    assert_eq!(report_age(&world, stated("0", "", 2)), REFUSED);
+    assert!(under_review(&world).is_empty());
+}
+
+#[test]
+fn a_child_is_not_shown_with_its_mothers_birth_date() {
+    let world = World::new();
+    store_as_mother(&world, AFTER_BIRTH, "20260527");
+    let details = || world[A].orders.patient_details(&world[A].caller(), &patient(1)).expect("a working disk");
+    assert!(details().birth_date().is_some());
+    report_age(&world, stated("3天", "", 1)).expect("its own patient ID");
+    assert!(details().birth_date().is_none() && details().name().is_some());
 }
 
 fn confirm_name(world: &World, id: u32, name: &str) -> crate::Result<()> {

@@ -160,8 +160,8 @@ export const TERMS = {
       '该检查未关联到证件号。请更正或转移该检查，或导入正确的对照记录。',
     ],
     newborn: [
-      "The name is a newborn's, or the images give an infant's age (003D means 3 days), even under an adult's name. The number may be the mother's. Register the child's own details. For an adult, check the images and the document, and use Confirm a real name.",
-      '姓名像新生儿，或图像中记录的是婴儿年龄（如 003D 表示出生 3 天；此时姓名可能仍是母亲的），证件号可能是母亲的。请登记患儿本人的信息；如受检者实为成人，请核对图像和本人证件后点击“确认本名”。',
+      "The name is a newborn's, or the images or a message from the HIS give a child's age (003D means 3 days), even under an adult's name. The number may be the mother's, so the study is kept out of her history. Move each of the child's studies to its own patient ID. If the remaining studies are the adult's, check her document and use Confirm a real name. Then retry the refused messages that are hers.",
+      '姓名像新生儿，或图像、HIS 消息中记录的是儿童年龄（如 003D 表示出生 3 天；此时姓名可能仍是母亲的），证件号可能是母亲的，该检查暂不计入她的历次检查。属于患儿的检查，请逐一“转至其他患者”，填写患儿本人的患者号；其余检查如确为成人的，请核对本人证件后点击“确认本名”，再到“HL7 接口”重试她本人被拒收的消息。',
     ],
     'invalid-identifier': [
       'The number links nothing. Load the right one, or confirm it if the document has it.',

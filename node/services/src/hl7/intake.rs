@@ -6,15 +6,15 @@ use std::sync::atomic::Ordering;
 
 use tessera_base::internal::spawn_blocking;
 use tessera_base::time::now_ms;
-use tessera_hl7::{Charset, Condition, Event, Fault, Flagged, Header, Message, Profile, Reading, Zone};
+use tessera_hl7::{Charset, Condition, Fault, Flagged, Header, Message, Profile, Reading, Zone};
 use tessera_policy::internal::Age;
-use tessera_site::internal::report_age;
+use tessera_site::internal::{StatedAge, report_age};
 
 use super::kept::{Kept, KeptId, State};
 use super::merges;
 use super::receipts::Digest;
 use super::translate::{Applied, Translation, WAITING_UNFITTING, fault_of};
-use super::{Gateway, Sender};
+use super::{Gateway, Sender, ages};
 
 pub const MESSAGE_BYTES_MAX: usize = 16 << 20;
 /// Why a withdrawal is kept.
@@ -142,13 +142,18 @@ impl Intake<'_> {
         let reading = reading?;
         let was_accepted = gateway.kept.get(&self.id).is_some_and(|it| it.state != State::Rejected);
         let translation = Translation::new(gateway, sender, self.header, received_ms);
-        if let (Some(age), Event::Patient(patient, _) | Event::Orders(patient, _)) = (self.age, &reading.event) {
-            let record = translation.record(patient);
-            report_age(&gateway.site, &sender.caller, &record, age).await.map_err(fault_of)?;
+        let mut age_outcome = Ok(());
+        if let Some(age) = self.age
+            && let Some((patient, day)) = ages::subject(&reading.event, &self.header.time)
+        {
+            let stated = StatedAge { age, day, message: *content };
+            age_outcome = report_age(&gateway.site, &sender.caller, &translation.record(patient), stated).await;
         }
+        // A critical finding cannot wait until the patient's identity is decided.
         if !was_accepted && !sender.config.critical_flags.is_empty() {
             super::critical::raise(gateway, sender, &translation, &reading.event, flagged).await.map_err(fault_of)?;
         }
+        age_outcome.map_err(fault_of)?;
         let applied = Translation::apply(self.gateway, sender, self.header, reading, received_ms).await?;
         match applied.dispute.as_ref().filter(|_| applied.waiting.is_empty()) {
             Some(cause) => self.keep(State::Disputed, cause.clone(), Some(&applied))?,

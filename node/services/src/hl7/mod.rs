@@ -3,6 +3,7 @@
 //! Every call is idempotent, and a message's receipt is written after its effects. So a crash in between is repaired by
 //! the sender's retry, and an acknowledged message is never applied again.
 
+mod ages;
 mod critical;
 mod health;
 mod intake;

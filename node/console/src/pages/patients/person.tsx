@@ -60,7 +60,8 @@ export function PatientBanner({ patient, own, statements, children }: Props) {
   const { sexAndAge, inFull } = usePersonText();
   const agreeing = statements.find(it => it.person.name && !it.person.differs);
   const field = (name: 'name' | 'sex' | 'birth_date') => own?.[name] || agreeing?.person[name] || '';
-  const person = { name: field('name'), sex: field('sex'), birth_date: field('birth_date') };
+  // The node leaves out a child's birth date that is its mother's, and its studies have that one too.
+  const person = { name: field('name'), sex: field('sex'), birth_date: own?.name ? own.birth_date : field('birth_date') };
   const line = (it: Statement) => t('patientStatedAt', { site: it.siteName, person: inFull(it.person) });
   const differing = [...new Set(statements.filter(it => it.person.differs).map(line))];
   return (

@@ -1,68 +1,40 @@
-//! Remembers that a patient ID is a child's, because only some of the messages about a patient state an age.
+//! Applies the age that a message states, because only some of the messages about a patient have one.
 //!
-//! A child may be registered with its mother's name, birth date and resident ID number. Once an age has shown that, no
-//! later message links the patient ID to her, unless it states an age that can be hers.
+//! Once an age has shown a child, no later message links its patient ID to the mother, unless it states an age that
+//! can be hers. The studies that may be the child's await a person's decision either way.
 
-use serde::{Deserialize, Serialize};
 use tessera_policy::Identifier;
-use tessera_policy::internal::Age;
 
 use super::crosswalk::Amendment;
 use super::{FeedOutcome, IdentityFeed, PatientRecord};
 use crate::features::patients::IdentityError;
-use crate::store::moving::moves;
-use crate::store::tables;
+use crate::features::patients::child_ages::StatedAge;
 use crate::{Caller, Result};
-
-tables! {
-    /// Patient ID: the child's age that a message last stated, and the year of that message.
-    CHILD_AGES: Table<Identifier, StatedAge> {
-        number: 890, scope: Node, key: By(Identifier::canonical_bytes), format: Frozen, indexes: [], owner: Patient,
-        restore: Backup, correction: Kept, deletion: When("a message states an older patient's age"),
-    }
-}
-
-moves! {
-    find [CHILD_AGES] |packer, patient: &Identifier| {
-        packer.take(&CHILD_AGES, patient)?;
-    }
-}
-
-/// It is stored as postcard.
-#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
-struct StatedAge {
-    years: u16,
-    in_year: u16,
-}
-
-impl StatedAge {
-    /// Only a resident ID number shows its holder's age.
-    fn is_parents(self, number: &Identifier) -> bool {
-        number.resident_facts().is_some() && Age::from_years(self.years).suggests_parent(number, Some(self.in_year))
-    }
-}
 
 impl IdentityFeed {
     /// Takes the age that a message states, before the rest of it is applied. It fails for a child under a patient ID
-    /// that may be its mother's, whose history the child's orders and visits would open.
-    pub(crate) async fn report_age(&self, program: &Caller, patient: &PatientRecord, age: Age) -> Result<()> {
-        let store = &self.merges.store;
+    /// that stays linked to its mother, whose history the child's orders and visits would open.
+    pub(crate) async fn report_age(&self, program: &Caller, patient: &PatientRecord, stated: StatedAge) -> Result<()> {
+        let identities = &self.input.identities;
         let local = self.local(program, &patient.issuer, &patient.patient_id)?;
-        let known = CHILD_AGES.get(store, &local)?;
-        let Some(today) = self.today()? else { return Ok(()) };
-        if !age.is_childs() {
-            if known.is_some() {
-                CHILD_AGES.remove(store, &local)?;
-            }
+        let _changing = self.merges.changing.lock().await;
+        if !stated.age.is_childs() {
+            return identities.note_older_age(&local);
+        }
+        if identities.is_age_overruled(&local, &stated)? {
             return Ok(());
         }
-        let stated = StatedAge { years: age.years(), in_year: today.year() };
-        if known != Some(stated) {
-            CHILD_AGES.write(store, &local, &stated)?;
+        if identities.note_childs_age(&local, &stated, self.merges.orders.today()?)? {
+            let reconciler = self.crosswalk.reconciler.clone();
+            let checked = local.clone();
+            self.crosswalk.runtime.offload(move || reconciler.check_patient(&checked)).await?;
         }
-        let _changing = self.merges.changing.lock().await;
-        let pairs = self.input.identities.supported_pairs(&local)?;
-        let parents: Vec<Identifier> = pairs.filter(|number| stated.is_parents(number)).collect();
+        let mut parents = Vec::new();
+        for number in identities.supported_pairs(&local)? {
+            if identities.is_parents(&local, &number)? {
+                parents.push(number);
+            }
+        }
         if parents.is_empty() {
             return Ok(());
         }
@@ -89,9 +61,8 @@ impl IdentityFeed {
     }
 
     /// Whether a patient ID's stated age keeps it from gaining a number. One that it has may be its own.
-    pub(super) fn is_parents_by_age(&self, local: &Identifier, number: &Identifier) -> Result<bool> {
-        let stated = CHILD_AGES.get(&self.merges.store, local)?;
-        if !stated.is_some_and(|stated| stated.is_parents(number)) {
+    fn is_parents_by_age(&self, local: &Identifier, number: &Identifier) -> Result<bool> {
+        if !self.input.identities.is_parents(local, number)? {
             return Ok(false);
         }
         let rows = self.input.identities.rows.of(local)?;

@@ -45,8 +45,9 @@ impl IdentityFeed {
         documents: &BTreeSet<Identifier>,
     ) -> Result<()> {
         let (today, is_newborn) = (self.today()?, self.input.identities.rows.is_newborn(local, survivor)?);
+        let identities = &self.input.identities;
         for document in documents {
-            if self.is_parents_by_age(retired, document)? || self.is_parents_by_age(local, document)? {
+            if identities.may_be_parents(retired, document)? || identities.may_be_parents(local, document)? {
                 return Err(IdentityError::NewbornUnderParent.into());
             }
         }

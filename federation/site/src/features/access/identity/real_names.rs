@@ -1,5 +1,5 @@
 //! Confirms that a name which reads as a newborn's, such as 王之子, is the one on the patient's own document.
-//! It also overrules an infant's age in the studies that the patient has by then.
+//! It also overrules an infant's age in the studies that the patient has by then, and a child's in the messages so far.
 //!
 //! Accepting a conflict never does this: it takes one click, and most such names are newborns'.
 
@@ -57,13 +57,21 @@ impl IdentityReview {
             }
         }
         let is_by_name = said.may_borrow(number, None);
-        let name = said.name().filter(|_| is_by_name || !marked.is_empty()).ok_or(IdentityError::NoNameToConfirm)?;
         let mut edit = self.identities.rows.edit();
+        let is_by_message = self.identities.overrule_age(edit.batch(), local, number)?;
+        let is_doubted = is_by_name || is_by_message || !marked.is_empty();
+        let name = said.name().filter(|_| is_doubted).ok_or(IdentityError::NoNameToConfirm)?;
         self.ensure_holder(row)?;
         let about = Concerning::Identifiers(vec![local.clone(), number.clone()]);
         let detail = message!("real name confirmed: {}", why.reason);
         self.crosswalk.audit()?.stage(edit.batch(), caller, Action::IdentityDecided, &about, detail)?;
-        let doubt = if is_by_name { "the real name reads as a newborn's" } else { "the images state an infant's age" };
+        let doubt = if is_by_name {
+            "the real name reads as a newborn's"
+        } else if is_by_message {
+            "a message states a child's age"
+        } else {
+            "the images state an infant's age"
+        };
         let what = format!("confirmed {} although {doubt}", number.reveal_command_form());
         log(edit.batch(), self.runtime.clocks().wall.0, why, &local.reveal_command_form(), what);
         edit.confirm_name(row, name.clone());

@@ -192,7 +192,7 @@ impl IdentityReview {
             if may_be_borrowed(&resolution) {
                 let detail = IssueDetail::CrosswalkMismatch(resolution.stopped.to_vec());
                 issues.push(IdentityIssue {
-                    patient: patient.clone(),
+                    patient: self.identities.stated_patient_id(&study).unwrap_or_else(|| patient.clone()),
                     detail,
                     studies: vec![study.description.clone()],
                 });

@@ -166,7 +166,9 @@ impl Registrar {
             return Ok(());
         }
         resolution.stopped.iter().for_each(|why| tracing::info!(%why, "registering under the local patient ID"));
-        self.links.link_all(&resolution.local, &resolution.linked, priority).await?;
+        if self.links.link_all(&resolution.local, &resolution.linked, priority).await? {
+            self.identities.recheck_childs_studies(&resolution.local)?;
+        }
         if self.adopt_lost_record(&study, &resolution, priority).await? {
             return Ok(());
         }

@@ -94,7 +94,7 @@ pub enum IdentityError {
     RowOfNewborn,
     #[error(
         "a newborn cannot share a patient ID with an adult; give the child its own, or remove the adult's number from \
-         the crosswalk"
+         the crosswalk; if the patient is the adult, confirm the real name and retry"
     )]
     NewbornUnderParent,
     #[error("only a name that reads as a newborn's, on an adult's document, needs confirming")]

@@ -7,6 +7,7 @@
 mod affected;
 mod aliases;
 mod attending;
+pub(crate) mod child_ages;
 mod conflicts;
 mod details;
 mod error;

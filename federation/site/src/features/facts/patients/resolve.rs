@@ -82,12 +82,19 @@ impl Identities {
         self.with_age(crosswalk.resolve(&issuer, &d.patient_id, &Uid::parse(&d.study)?, &seen, examined), d)
     }
 
-    /// Drops the links that a study's Patient's Age contradicts.
+    /// Drops the links that a study's Patient's Age, or an age that a message stated, contradicts.
     pub(crate) fn with_age(&self, resolution: Resolution, study: &Description) -> Result<Resolution> {
+        let resolution = self.without_parent(resolution, study)?;
         if resolution.linked.is_empty() || !catalogue::infants::is_marked(self.catalogue.view(), &study.study)? {
             return Ok(resolution);
         }
         Ok(resolution.for_infant(&summary::demographics(study), StudyDate::parse(&study.study_date).ok()))
+    }
+
+    /// The patient ID in a study's images, even if the study is not filed under it.
+    pub(crate) fn stated_patient_id(&self, study: &StudyRecord) -> Option<Identifier> {
+        let issuer = self.issuers.of_study(&study.site, &catalogue::patient_of(&study.description).issuer);
+        Identifier::hospital(issuer, &study.description.patient_id).ok()
     }
 
     /// Whether a study belongs under one of these identifiers. A study that cannot be resolved is nobody's.

@@ -54,7 +54,8 @@ impl Orders {
         let numbers = aliases.iter().filter_map(Identifier::resident_facts);
         all.extend(numbers.map(|it| Demographics::new(None, Some(it.sex()), Some(it.birth_date()))));
         all.sort_by_key(Demographics::is_unidentified);
-        Ok(all.iter().fold(Demographics::default(), completed))
+        let details = all.iter().fold(Demographics::default(), completed);
+        self.input.identities.without_parents_birth_date(patient, details)
     }
 }
 

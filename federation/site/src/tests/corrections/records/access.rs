@@ -14,6 +14,7 @@ use crate::catalogue::{self, Description};
 use crate::features::audit::Action;
 use crate::features::encounters::{Visit, VisitEvent};
 use crate::features::identity::{IdentityAction, IdentityDecision, PatientRecord};
+use crate::features::patients::child_ages::StatedAge;
 use crate::features::provenance::EvictedCopy;
 use crate::features::registration::EraseStudy;
 use crate::features::reports::{Admission, FeedKind, FeedMessage};
@@ -121,7 +122,8 @@ fn registration(scene: &mut Scene) -> Vec<Probe> {
     let document = ("resident:000000197103050134", "测之子");
     ok(node.identity.review.confirm_name(&node.caller(), "hospital:HOSPITAL-A/N", document, "checked"));
     let child = PatientRecord { patient_id: "C".into(), ..PatientRecord::default() };
-    ok(node.feeds.identity.report_age(&node.caller(), &child, Age::from_years(0)));
+    let stated = StatedAge { age: Age::from_years(0), day: None, message: [0; 32] };
+    ok(node.feeds.identity.report_age(&node.caller(), &child, stated));
     scene.misfile();
     scene.publish(A);
     // A concealment and a registration stay pending.
