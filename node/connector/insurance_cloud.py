@@ -31,6 +31,7 @@ PATIENT = {
     "_country": "c.patNationality",
 }
 REPORT = {
+    "age": "c.patAge",
     "order_id": "r.recordNum",
     "status": "r.reportStatus",
     "examined": "c.checkDate",

@@ -26,7 +26,7 @@ FIELDS = {
         "age accession study_uid procedure procedure_code modality station scheduled urgent reason clinician "
         "clinician_name visit_id location",
     ),
-    "reports": ("status", "order_id accession study_uid examined issued author findings impression pdf"),
+    "reports": ("status", "age order_id accession study_uid examined issued author findings impression pdf"),
 }
 # Defaults and upper limits.
 NUMBERS = {"poll_seconds": (10, 3600), "overlap_minutes": (10, 10_080), "rescan_days": (7, 36_500)}

@@ -293,7 +293,7 @@ class Cases(unittest.TestCase):
             self.assertCountEqual([f"{row['study_uid']} {row['status']}" for row in rows], expected)
         self.assertEqual(rows[0]["impression"], "结节\n建议：复查")
         # The node reads the placeholder.
-        self.assertEqual((rows[0]["author"], "age" in rows[0]), ("测试医生、-", False))
+        self.assertEqual((rows[0]["author"], rows[0]["age"]), ("测试医生、-", "-1"))
 
     def test_preview_and_configuration(self):
         self.db.execute("INSERT INTO 患者 VALUES ('007', '测试', 2, '1980-01-01')")

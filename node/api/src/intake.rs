@@ -21,7 +21,6 @@ operations! {
         async fn submit_order_row(body: OrderRow) -> IntakeResult;
 
         /// Attach, correct or withdraw an examination's report.
-        #[http(Post "/intake/reports", Intake)]
         async fn submit_report_row(upload: ReportRow) -> IntakeResult;
     }
 }

@@ -1,4 +1,4 @@
-//! The JSON rows that link a patient's documents, with the age that tells a newborn from its mother.
+//! The JSON rows, with the age that tells a newborn from its mother.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -11,7 +11,7 @@ use utoipa::openapi::schema::{ObjectBuilder, SchemaType, Type};
 use utoipa::openapi::{RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
 
-use crate::intake::{IntakeResult, OrderRow, PatientRow, VisitRow};
+use crate::intake::{IntakeResult, OrderRow, PatientRow, ReportRow, VisitRow};
 use crate::operation::operations;
 
 operations! {
@@ -28,6 +28,10 @@ operations! {
         /// Place, change, cancel or complete an imaging order.
         #[http(Post "/intake/orders", Intake)]
         async fn submit_order_row(body: OrderRowWithAge) -> IntakeResult;
+
+        /// Attach, correct or withdraw an examination's report.
+        #[http(Post "/intake/reports", Intake)]
+        async fn submit_report_row(upload: ReportRowWithAge) -> IntakeResult;
     }
 }
 
@@ -35,6 +39,7 @@ operations! {
 type PatientRowWithAge = WithAge<PatientRow>;
 type VisitRowWithAge = WithAge<VisitRow>;
 type OrderRowWithAge = WithAge<OrderRow>;
+type ReportRowWithAge = WithAge<ReportRow>;
 
 const AGE: &str = "age";
 const AGE_DESCRIPTION: &str =

@@ -144,6 +144,11 @@ fn a_child_under_an_adults_patient_id_is_refused(his: &Client) {
         let answer = his.post("/api/v1/intake/patients", &row).text;
         assert_eq!(answer.contains("cannot share a patient ID"), is_refused, "{answer}");
     }
+    for (status, is_refused) in [("preliminary", true), ("withdrawn", false)] {
+        let row = json!({"changed": "2026-01-05", "patient": bare, "age": "3天", "order_id": "R9", "status": status});
+        let answer = his.post("/api/v1/intake/reports", &row).text;
+        assert_eq!(answer.contains("cannot share a patient ID"), is_refused, "{answer}");
+    }
 }
 
 fn a_records_latest_refused_row_is_listed_until_it_is_corrected(node: &Node, his: &Client) {

@@ -81,6 +81,7 @@ fn an_order_from_a_stock_soap_client_raises_a_prompt() {
     node.send(&[objects(&federation.scratch.folder("own"), &[slice]).swap_remove(0).file]);
     await_value("the report to be attached", || node.ask(&["hl7", "list"]), |it| *it == json!([]));
     later_messages_correct_earlier_ones(node, &token);
+    a_reports_age_is_read(node, &token);
     refused_calls_are_listed_once_and_retried_under_corrected_settings(&mut federation.nodes[B]);
 }
 
@@ -127,7 +128,6 @@ fn refused_calls_are_listed_once_and_retried_under_corrected_settings(node: &mut
 }
 
 fn later_messages_correct_earlier_ones(node: &Node, token: &str) {
-    let of_newborn = REPORT.replace("</patient>", r#"<age unit="岁" value="0"/></patient>"#);
     let reports = || node.ask(&["report", "show", "--study", "2.25.2"]);
     send(
         node,
@@ -138,7 +138,6 @@ fn later_messages_correct_earlier_ones(node: &Node, token: &str) {
             ["InPatientInfoUpdate", &at(2, VISIT), "", APPLIED],
             ["DocumentRegister", &at(1, REGISTRATION), &at(1, &REPORT.replace("右肺", "左肺")), APPLIED],
             ["DocumentRegister", &at(2, REGISTRATION), REPORT, "applied before"],
-            ["DocumentRegister", &at(2, REGISTRATION), &of_newborn, "a newborn cannot share a patient ID"],
         ],
     );
     await_value("the other knee", || json!(worklist(node)), |it| *it == json!(["膝关节正侧位(右膝)"]));
@@ -166,5 +165,20 @@ fn later_messages_correct_earlier_ones(node: &Node, token: &str) {
         "the order's other report stays: {all}"
     );
     assert!(worklist(node).is_empty());
+}
+
+fn a_reports_age_is_read(node: &Node, token: &str) {
+    let of_other = |sample: &str| {
+        sample.replace("P1", "P9").replace("000000198001010021", "000000195204140009").replace("19800101", "19520414")
+    };
+    let report = of_other(REPORT).replace("R1", "R9").replace("</patient>", r#"<age unit="岁" value="0"/></patient>"#);
+    send(
+        node,
+        token,
+        &[
+            ["PatientInfoRegister", &of_other(PATIENT), "", APPLIED],
+            ["DocumentRegister", &of_other(REGISTRATION), &report, "a newborn cannot share a patient ID"],
+        ],
+    );
     node.run(&["hl7", "discard", "--all"]).success();
 }

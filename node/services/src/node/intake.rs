@@ -19,6 +19,10 @@ impl IntakeAgeApi for Context {
     async fn submit_order_row(&self, body: WithAge<OrderRow>) -> Result<IntakeResult> {
         submit(self.node.hl7.clone(), self.caller.clone(), body).await
     }
+
+    async fn submit_report_row(&self, upload: WithAge<ReportRow>) -> Result<IntakeResult> {
+        submit(self.node.hl7.clone(), self.caller.clone(), upload).await
+    }
 }
 
 impl IntakeApi for Context {

@@ -25,6 +25,7 @@ pub fn age_of(record: &v3::Record) -> Option<String> {
         v3::Record::Patient(person) | v3::Record::Merge(person, _) => person,
         v3::Record::Visit(visit) => &visit.patient,
         v3::Record::Request(request) => &request.patient,
+        v3::Record::Document(document) => &document.patient,
         _ => return None,
     };
     Some(person.age.clone()).filter(|age| !age.is_empty())

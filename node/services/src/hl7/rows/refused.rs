@@ -214,6 +214,6 @@ pub async fn retry(gateway: &Gateway, kept: &Kept, posted: Posted<'_>) -> Result
         (Posted::Json(body), "patient") => retry_row::<WithAge<PatientRow>>(gateway, sender, kept, body).await,
         (Posted::Json(body), "visit") => retry_row::<WithAge<VisitRow>>(gateway, sender, kept, body).await,
         (Posted::Json(body), "order") => retry_row::<WithAge<OrderRow>>(gateway, sender, kept, body).await,
-        (Posted::Json(body), _) => retry_row::<ReportRow>(gateway, sender, kept, body).await,
+        (Posted::Json(body), _) => retry_row::<WithAge<ReportRow>>(gateway, sender, kept, body).await,
     }
 }

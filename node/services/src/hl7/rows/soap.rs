@@ -8,11 +8,8 @@ use tessera_base::internal::spawn_blocking;
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_hl7::Fault;
 use tessera_hl7::v3::internal::{Dialect, OpenedCall};
-use tessera_hl7::v3::{self, BYTES_MAX, Call, Record};
-use tessera_policy::internal::Age;
+use tessera_hl7::v3::{BYTES_MAX, Call, Record};
 use tessera_site::Caller;
-use tessera_site::features::identity::PatientRecord;
-use tessera_site::internal::report_age;
 use tessera_site::store::in_this_request;
 use tessera_site::text::Message;
 
@@ -77,17 +74,6 @@ async fn open(sender: &Sender, body: &[u8], content_type: &str) -> Result<Opened
     spawn_blocking(move || dialect.open(&body, &content_type)).await?.map_err(error_of)
 }
 
-/// A document must state the age, which may be all that tells a child from its mother.
-async fn check_age(gateway: &Gateway, sender: &Sender, report: &v3::Document) -> Result<()> {
-    let Some(age) = Age::read(&report.patient.age).filter(|_| !report.is_withdrawn) else { return Ok(()) };
-    let patient = PatientRecord {
-        issuer: sender.issuer.clone(),
-        patient_id: report.patient.id.clone(),
-        ..PatientRecord::default()
-    };
-    Ok(report_age(&gateway.site, &sender.caller, &patient, age).await?)
-}
-
 /// Returns the outcome, and what to tell the sender.
 async fn apply_record(
     gateway: &Gateway,
@@ -108,8 +94,7 @@ async fn apply_record(
         Record::Visit(visit) => apply(gateway, sender, &with_age(Visit::new(*visit, changed), age), attempt).await,
         Record::Request(form) => apply(gateway, sender, &with_age(Request::new(*form, changed), age), attempt).await,
         Record::Document(report) => {
-            check_age(gateway, sender, &report).await?;
-            apply(gateway, sender, &Document::new(*report, changed), attempt).await
+            apply(gateway, sender, &with_age(Document::new(*report, changed), age), attempt).await
         }
         Record::Ignored(why) => return Ok((IntakeOutcome::Applied, vec![format!("the message was not used: {why}")])),
         _ => Err(Error::refused(UNSUPPORTED)),
@@ -138,7 +123,7 @@ pub(in crate::hl7) async fn trial(gateway: &Gateway, sender: &Sender, text: Stri
         }
         Record::Visit(visit) => trial_message(gateway, sender, &with_age(Visit::new(*visit, changed), age)),
         Record::Request(form) => trial_message(gateway, sender, &with_age(Request::new(*form, changed), age)),
-        Record::Document(report) => trial_message(gateway, sender, &Document::new(*report, changed)),
+        Record::Document(report) => trial_message(gateway, sender, &with_age(Document::new(*report, changed), age)),
         Record::Ignored(_) => return Ok(None),
         _ => Err(Error::refused(UNSUPPORTED)),
     };
