@@ -112,7 +112,9 @@ pub(super) fn print_skipped(skipped: &tessera_table::Skipped) {
 }
 
 pub(super) fn print_outcome(outcome: &PolicyOutcome) -> anyhow::Result<()> {
-    let (name, version, id) = (term(&outcome.name), outcome.version, outcome.id.as_deref().unwrap_or_default());
+    let name = term(&outcome.name);
+    let version = outcome.version;
+    let id = outcome.id.as_deref().unwrap_or_default();
     say::lines(&outcome.diff);
     outcome.skipped.iter().for_each(print_skipped);
     match outcome.state {

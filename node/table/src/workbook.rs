@@ -181,7 +181,9 @@ impl Rows<'_> {
     ) -> Result<(), TableError> {
         let (mut row, mut row_bytes) = (Row::default(), 0);
         while let Some(((index, column), value, width)) = next()? {
-            let (line, column, mut cell) = (u64::from(index) + 1, column as usize, convert(&value, width, is_1904));
+            let line = u64::from(index) + 1;
+            let column = column as usize;
+            let mut cell = convert(&value, width, is_1904);
             let is_number = matches!(value, Data::Int(_) | Data::Float(_) | Data::DateTime(_));
             if self.marks_numbers && width <= 1 && is_number && cell.kind == CellKind::Exact {
                 cell.kind = CellKind::Rounded;

@@ -149,7 +149,8 @@ fn an_sms_gateway_is_saved_and_tried() {
 
 #[test]
 fn a_refused_kind_of_text_is_a_finding_until_its_own_trial_passes() {
-    let (scratch, (url, requests)) = (Scratch::new(), crate::consultation::webhook());
+    let scratch = Scratch::new();
+    let (url, requests) = crate::consultation::webhook();
     let mut hospital = Hospital::new(&scratch, ALLIANCE[A]);
     hospital.save(json!({"consultation.sms_url": url, "sms.emergency_body": r#"{"to":"{phone}","id":"SMS_2"}"#}));
     // The gateway refuses its first request.
@@ -163,7 +164,8 @@ fn a_refused_kind_of_text_is_a_finding_until_its_own_trial_passes() {
 
 #[test]
 fn films_by_text_are_off_until_a_site_turns_them_on() {
-    let (scratch, (url, requests)) = (Scratch::new(), crate::consultation::webhook());
+    let scratch = Scratch::new();
+    let (url, requests) = crate::consultation::webhook();
     let mut hospital = Hospital::new(&scratch, ALLIANCE[A]);
     hospital.save(json!({
         "consultation.sms_url": url,

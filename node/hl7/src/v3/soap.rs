@@ -135,7 +135,8 @@ impl Call {
 
     pub(super) fn record_in(&self, dialect: &Dialect) -> Result<(Record, String), Fault> {
         let message = self.message.as_ref().map_err(Fault::clone)?;
-        let (record, created) = (records::read(&self.action, message, dialect)?, message.at("creationTime").time());
+        let record = records::read(&self.action, message, dialect)?;
+        let created = message.at("creationTime").time();
         match timestamp(created) {
             Some(_) => Ok((record, created.to_owned())),
             None => Err(invalid("creationTime", "send the time as YYYYMMDDHHMMSS")),

@@ -112,7 +112,8 @@ impl Scene {
 
     /// The objects that hospital B gets.
     fn fetch_for(&self, person: &Identifier, study: &str) -> Result<u32, String> {
-        let (node, patient) = (&self.world[B], person.reveal_command_form());
+        let node = &self.world[B];
+        let patient = person.reveal_command_form();
         let request = FetchStudy { patient, study: study.into(), purpose: Purpose::Treatment, holder: None };
         let lock = ready(node.base.catalogue.lock_study(study));
         let fetched = self.wait(node.disclosure.retrieval.fetch(&node.caller(), &request, Arc::new(drop), &lock));

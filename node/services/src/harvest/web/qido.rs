@@ -261,7 +261,9 @@ mod tests {
             ("no stable order", "123 315", 3, End::Truncated),
             ("the limit", "12345 56789", 8, End::Truncated),
         ] {
-            let (mut pages, mut longest, mut ended) = (Pages::new(0, true), 0, None);
+            let mut pages = Pages::new(0, true);
+            let mut longest = 0;
+            let mut ended = None;
             for page in sent.split(' ') {
                 assert_eq!(ended, None, "{case}");
                 let matches = page.trim_end_matches('+').chars().map(study).collect();

@@ -215,7 +215,8 @@ async fn obeys_offset(pacs: &mut Session) -> Result<bool, HarvestError> {
     let archive = Window::default();
     let (from_first, _) = pacs.studies_from(&archive, 0, 2).await?;
     let (from_second, _) = pacs.studies_from(&archive, 1, 1).await?;
-    let ([first, second], [found]) = (from_first.as_slice(), from_second.as_slice()) else { return Ok(false) };
+    let [first, second] = from_first.as_slice() else { return Ok(false) };
+    let [found] = from_second.as_slice() else { return Ok(false) };
     Ok(found.fingerprint == second.fingerprint && found.fingerprint != first.fingerprint)
 }
 

@@ -96,7 +96,8 @@ impl Harvests {
             return Ok(());
         }
         let reading = self.sourced(pacs, uid, listed).await?;
-        let (placed, site) = (self.place(&reading.record)?, self.study(uid)?.site);
+        let placed = self.place(&reading.record)?;
+        let site = self.study(uid)?.site;
         match placed.target {
             Some(target) if !placed.is_misfiled && target.site == site => {
                 listed.iter_mut().try_for_each(|listing| self.attribute(&mut listing.description, &reading, &target))
