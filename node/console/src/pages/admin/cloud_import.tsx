@@ -2,13 +2,13 @@
 import { Button } from 'antd';
 import { useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
-import { useSiteNames } from '../../api/sites';
 import { Notice } from '../../components/feedback';
 import { FilePicker, type PickedFile, TABLE_FILES } from '../../components/file_picker';
 import { Field, FormDialog } from '../../components/form';
 import { Skipped } from '../../components/skipped';
 import { DataTable, PAGINATION } from '../../components/table';
 import { useText } from '../../i18n';
+import { useCloudColumns } from './cloud_columns';
 
 type Content = Schema['CloudTableContent'];
 
@@ -46,24 +46,13 @@ export function CloudImport({ version, review }: Props) {
 
 function Rows({ content }: { content: Content }) {
   const { t } = useText();
-  const { nameOf } = useSiteNames();
+  const columns = useCloudColumns();
   return (
     <div className="stack">
       <p>{t('cloudImportReplaces', { count: content.rows.length })}</p>
       {content.ignored_columns.length > 0 && <Notice type="warning" title={t('cloudImportIgnored', { names: content.ignored_columns.join(', ') })} />}
       <Skipped parts={content.skipped} />
-      <DataTable<Schema['CloudRow']>
-        rows={content.rows}
-        pagination={PAGINATION}
-        columns={[
-          ['cloudInstitution', row => row.institution],
-          ['cloudStatedIssuer', row => row.stated_issuer],
-          ['cloudAccessionPrefix', row => row.accession_prefix],
-          ['cloudUidRoot', row => row.uid_root],
-          ['cloudSite', row => (row.site === '-' ? t('cloudLeaveOut') : nameOf(row.site ?? ''))],
-          ['cloudIssuer', row => row.issuer],
-        ]}
-      />
+      <DataTable rows={content.rows} pagination={PAGINATION} columns={columns} />
     </div>
   );
 }

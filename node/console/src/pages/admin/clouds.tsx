@@ -9,6 +9,7 @@ import { Field, FormDialog } from '../../components/form';
 import { DataTable, PagedTable, PAGINATION, usePages } from '../../components/table';
 import { Technical } from '../../components/technical';
 import { useText } from '../../i18n';
+import { LEAVE_OUT, useCloudColumns } from './cloud_columns';
 import { CloudImport } from './cloud_import';
 
 type Row = Schema['CloudRow'];
@@ -17,13 +18,12 @@ type Study = Schema['CloudStudy'];
 type Draft = { row: Row; others: Row[]; replaces: number };
 
 const POLL_MS = 5_000;
-const LEAVE_OUT = '-';
 
 export const useClouds = () => useQuery({ queryKey: ['clouds'], queryFn: () => call(api.GET('/clouds', BACKGROUND)), refetchInterval: POLL_MS });
 
 export function Cloud({ cloud, onChange }: { cloud: Schema['Cloud']; onChange: () => unknown }) {
   const { t } = useText();
-  const { nameOf } = useSiteNames();
+  const columns = useCloudColumns();
   const { name, rows, version: replaces, waiting, due, left_out } = cloud;
   const params = { path: { cloud: name } };
   const [draft, setDraft] = useState<Draft>();
@@ -55,19 +55,7 @@ export function Cloud({ cloud, onChange }: { cloud: Schema['Cloud']; onChange: (
         <CloudImport version={replaces} review={review.mutateAsync} />
       </div>
       {!draft && <Failure error={review.error} />}
-      <DataTable
-        rows={rows}
-        pagination={PAGINATION}
-        columns={[
-          ['cloudInstitution', row => row.institution],
-          ['cloudStatedIssuer', row => row.stated_issuer],
-          ['cloudAccessionPrefix', row => row.accession_prefix],
-          ['cloudUidRoot', row => row.uid_root],
-          ['cloudSite', row => (row.site === LEAVE_OUT ? t('cloudLeaveOut') : nameOf(row.site ?? ''))],
-          ['cloudIssuer', row => row.issuer],
-          ['actions', actions],
-        ]}
-      />
+      <DataTable rows={rows} pagination={PAGINATION} columns={[...columns, ['actions', actions]]} />
       {!!waiting && <Waiting cloud={name} onAddRow={edit} onChange={onChange} />}
       {draft && <RowDialog row={draft.row} action={row => review.mutateAsync({ rows: [...draft.others, row], replaces: draft.replaces })} onClose={close} />}
       {reviewed && (
