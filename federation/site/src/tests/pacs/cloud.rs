@@ -3,16 +3,13 @@
 use std::sync::{Arc, Mutex};
 
 use futures::future::{self, BoxFuture};
-use tessera_consensus::SiteId;
 use tessera_policy::Role;
 
-use super::fake::{Contents, FakePacs, Fault};
-use super::{STUDY, Scene};
+use super::fake::{Contents, Device, FakePacs, Fault};
+use super::{STUDY, Scene, start_harvest};
 use crate::catalogue::sources::{Sourced, Standing};
 use crate::catalogue::{self, Description, backlog};
-use crate::features::harvest::{
-    Answer, AssignmentRow, Change, Harvests, Method, Pacs, PacsClient, PacsError, Query, StartHarvest,
-};
+use crate::features::harvest::{Answer, AssignmentRow, Change, Harvests, Method, PacsClient, PacsError, Query};
 use crate::internal::{IssuerState, SourceIssuer, decide_issuer, source_issuers};
 use crate::tests::harness::{A, QUIET_PERIOD_MS, World, image_of, object, patient, ready, site_id};
 use crate::{Caller, lock};
@@ -22,27 +19,8 @@ const CLOUD: &str = "PACS";
 #[derive(Clone)]
 struct FakeCloud {
     pacs: FakePacs,
-    names: Vec<String>,
     /// The site and issuer of retrieved objects.
     under: [String; 2],
-}
-
-impl Pacs for FakeCloud {
-    fn resolve(&self, device: &str) -> Result<(String, SiteId), PacsError> {
-        self.pacs.resolve(device)
-    }
-
-    fn is_registered(&self, _: &str) -> bool {
-        true
-    }
-
-    fn client(&self, _: &str, _: &str) -> Result<Box<dyn PacsClient>, PacsError> {
-        Ok(Box::new(self.clone()))
-    }
-
-    fn clouds(&self) -> &[String] {
-        &self.names
-    }
 }
 
 impl PacsClient for FakeCloud {
@@ -89,9 +67,8 @@ impl PacsClient for FakeCloud {
 }
 
 fn harvests(world: &World, contents: Arc<Mutex<Contents>>) -> Arc<Harvests> {
-    let (catalogue, runtime) = (world[A].base.catalogue.clone(), world[A].base.ports.runtime.clone());
-    let pacs = FakePacs { contents, catalogue, runtime };
-    Harvests::new(&world[A], Arc::new(FakeCloud { pacs, names: vec![CLOUD.into()], under: Default::default() }))
+    let client = FakeCloud { pacs: FakePacs::new(world, contents), under: Default::default() };
+    Harvests::new(&world[A], Arc::new(Device { client, clouds: vec![CLOUD.into()] }))
 }
 
 /// Saves a table, and decisions on a study and an issuer, at node A.
@@ -130,9 +107,7 @@ impl Scene {
         let pacs = Arc::new(Mutex::new(Contents { images: images.collect(), ..Contents::default() }));
         let world = World::with_shared_node();
         let harvests = harvests(&world, pacs.clone());
-        harvests.start_workers(&world[A].supervisor);
-        let request = StartHarvest { device: CLOUD.into(), rate: Some(10_000), ..Default::default() };
-        ready(harvests.start(&world[A].caller(), request)).expect("it starts");
+        start_harvest(&world, &harvests);
         world.grant(A, &patient(1));
         let scene = Self { world, pacs, harvests };
         scene.let_workers_run();

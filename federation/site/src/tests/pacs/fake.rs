@@ -10,7 +10,7 @@ use crate::catalogue::{Catalogue, Description};
 use crate::features::harvest::{Answer, End, Match, Method, PATIENT_ID, Pacs, PacsClient, PacsError, Query};
 use crate::lock;
 use crate::ports::Runtime;
-use crate::tests::harness::{object, site_id};
+use crate::tests::harness::{A, World, object, site_id};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Fault {
@@ -63,6 +63,30 @@ pub struct FakePacs {
     pub contents: Arc<Mutex<Contents>>,
     pub catalogue: Arc<Catalogue>,
     pub runtime: Arc<dyn Runtime>,
+}
+
+/// Hospital A's device, for a client that behaves differently from [`FakePacs`].
+pub struct Device<Client> {
+    pub client: Client,
+    pub clouds: Vec<String>,
+}
+
+impl<Client: PacsClient + Clone + Send + Sync + 'static> Pacs for Device<Client> {
+    fn resolve(&self, device: &str) -> Result<(String, SiteId), PacsError> {
+        Ok((device.to_owned(), site_id("hospital-a")))
+    }
+
+    fn is_registered(&self, _: &str) -> bool {
+        true
+    }
+
+    fn client(&self, _: &str, _: &str) -> Result<Box<dyn PacsClient>, PacsError> {
+        Ok(Box::new(self.client.clone()))
+    }
+
+    fn clouds(&self) -> &[String] {
+        &self.clouds
+    }
 }
 
 /// The UID under which an image counts in the answer, if it matches.
@@ -120,6 +144,11 @@ impl Contents {
 }
 
 impl FakePacs {
+    pub fn new(world: &World, contents: Arc<Mutex<Contents>>) -> Self {
+        let base = &world[A].base;
+        Self { contents, catalogue: base.catalogue.clone(), runtime: base.ports.runtime.clone() }
+    }
+
     fn send(&self, is_wanted: impl Fn(&Description) -> bool) -> Result<usize, PacsError> {
         let (contents, now_ms, mut sent) = (lock(&self.contents), self.runtime.clocks().wall.0, 0);
         for image in contents.images.iter().filter(|it| is_wanted(it)) {

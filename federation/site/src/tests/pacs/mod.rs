@@ -43,6 +43,13 @@ fn of_study(images: &mut [Description], change: impl Fn(&mut Description)) {
     images.iter_mut().filter(|it| it.study == STUDY).for_each(change);
 }
 
+/// Starts to harvest hospital A's device `PACS`, at a rate that never delays it.
+fn start_harvest(world: &World, harvests: &Arc<Harvests>) {
+    harvests.start_workers(&world[A].supervisor);
+    let request = StartHarvest { device: "PACS".into(), rate: Some(10_000), ..Default::default() };
+    ready(harvests.start(&world[A].caller(), request)).expect("it starts");
+}
+
 struct Scene {
     world: World,
     pacs: Arc<Mutex<Contents>>,
@@ -68,8 +75,7 @@ impl Scene {
 
     fn start_at_rate(world: World, contents: Contents, rate: u32) -> Self {
         let pacs = Arc::new(Mutex::new(contents));
-        let (catalogue, runtime) = (world[A].base.catalogue.clone(), world[A].base.ports.runtime.clone());
-        let harvests = Harvests::new(&world[A], Arc::new(FakePacs { contents: pacs.clone(), catalogue, runtime }));
+        let harvests = Harvests::new(&world[A], Arc::new(FakePacs::new(&world, pacs.clone())));
         harvests.start_workers(&world[A].supervisor);
         let request = StartHarvest {
             device: "PACS".into(),
@@ -376,8 +382,7 @@ fn only_its_own_site_changes_a_harvest() {
 #[test]
 fn a_site_leaves_harvests_for_its_siblings() {
     let world = World::with_shared_node();
-    let (catalogue, runtime) = (world[A].base.catalogue.clone(), world[A].base.ports.runtime.clone());
-    let harvests = Harvests::new(&world[A], Arc::new(FakePacs { contents: Arc::default(), catalogue, runtime }));
+    let harvests = Harvests::new(&world[A], Arc::new(FakePacs::new(&world, Arc::default())));
     let start = |number: u32| {
         let request = StartHarvest { device: format!("PACS{number}"), ..Default::default() };
         ready(harvests.start(&world[A].caller(), request))

@@ -3,18 +3,17 @@
 use std::sync::{Arc, Mutex};
 
 use futures::future::{self, BoxFuture};
-use tessera_consensus::SiteId;
 
-use super::fake::{Contents, FakePacs};
+use super::fake::{Contents, Device, FakePacs};
+use super::start_harvest;
 use crate::catalogue::Description;
 use crate::catalogue::declared::State;
 use crate::features::harvest::{
-    ACCESSION, Answer, End, Harvests, Match, Method, PATIENT_ID, Pacs, PacsClient, PacsError, Pattern, Query,
-    StartHarvest, Window,
+    ACCESSION, Answer, End, Harvests, Match, Method, PATIENT_ID, PacsClient, PacsError, Pattern, Query, Window,
 };
 use crate::lock;
 use crate::tests::backlog::{chest_ct, days_ago};
-use crate::tests::harness::{A, World, ready};
+use crate::tests::harness::{A, World};
 
 const BUSY_DAY: i32 = 20;
 const BUSY_STUDIES: u64 = 1_021;
@@ -59,20 +58,6 @@ impl PagingPacs {
         let matches: Vec<Option<Match>> = reachable.skip(skipped).take(limit).map(stated).collect();
         let end = if matches.len() == limit { End::Truncated } else { End::Success };
         (matches, end)
-    }
-}
-
-impl Pacs for PagingPacs {
-    fn resolve(&self, device: &str) -> Result<(String, SiteId), PacsError> {
-        self.pacs.resolve(device)
-    }
-
-    fn is_registered(&self, _: &str) -> bool {
-        true
-    }
-
-    fn client(&self, _: &str, _: &str) -> Result<Box<dyn PacsClient>, PacsError> {
-        Ok(Box::new(self.clone()))
     }
 }
 
@@ -124,12 +109,9 @@ fn harvest(server: Server) -> (u64, Vec<String>) {
     let contents = Arc::new(Mutex::new(Contents { images, list_cap: usize::MAX, ..Contents::default() }));
 
     let world = World::with_study();
-    let catalogue = world[A].base.catalogue.clone();
-    let pacs = FakePacs { contents, catalogue, runtime: world[A].base.ports.runtime.clone() };
-    let harvests = Harvests::new(&world[A], Arc::new(PagingPacs { server, pacs }));
-    harvests.start_workers(&world[A].supervisor);
-    let request = StartHarvest { device: "PACS".into(), rate: Some(10_000), ..Default::default() };
-    ready(harvests.start(&world[A].caller(), request)).expect("it starts");
+    let client = PagingPacs { server, pacs: FakePacs::new(&world, contents) };
+    let harvests = Harvests::new(&world[A], Arc::new(Device { client, clouds: Vec::new() }));
+    start_harvest(&world, &harvests);
     world.executor.advance(20_000);
 
     let status = harvests.list().expect("a working disk").remove(0);
