@@ -50,7 +50,7 @@ pub fn key(kind: u8, parts: &[&[u8]]) -> Vec<u8> {
     key
 }
 
-/// Builds one of the harvests' keys. Kinds 0 to 24, 32 to 38, 40, 88 and 89 are taken, some of them by modules that
+/// Builds one of the harvests' keys. Kinds 0 to 24, 32 to 40, 88 and 89 are taken, some of them by modules that
 /// build their own.
 pub(super) fn harvest_key(kind: u8, parts: &[&str]) -> Vec<u8> {
     [&[b'H', kind], parts.join("\0").as_bytes()].concat()

@@ -1,15 +1,20 @@
 //! A harvest's stored progress, and which pass is due. It is postcard, so its fields are frozen.
 //!
 //! The worker writes it under the catalogue key `H\x01<device>`, after the studies that it covers.
+//! `H\x27<device>` marks a progress that a release after 0.4 has written.
 
 use serde::{Deserialize, Serialize};
 use tessera_clinical::Day;
 use tessera_storage::engine::{Batch, View};
 
+use super::older_gaps;
 use super::plan::{Gap, Plan};
 use crate::catalogue::backlog::Coverage;
-use crate::catalogue::{self, CatalogueError};
+use crate::catalogue::{self, CATALOGUE, CatalogueError};
 use crate::features::pacs::{HOUR_MS, Settings, harvest_key};
+
+const PROGRESS: u8 = 1;
+const UPGRADED: u8 = 39;
 
 /// How far before the previous recent pass the next one begins.
 pub const RECENT_DAYS: i32 = 7;
@@ -63,12 +68,18 @@ pub struct Progress {
 
 impl Progress {
     pub(super) fn read(view: &dyn View, device: &str) -> Result<Self, CatalogueError> {
-        Ok(catalogue::read(view, &harvest_key(1, device))?.unwrap_or_default())
+        let is_upgraded = view.get(CATALOGUE, &harvest_key(UPGRADED, device))?.is_some();
+        let mut progress: Self = catalogue::read(view, &harvest_key(PROGRESS, device))?.unwrap_or_default();
+        if !is_upgraded {
+            older_gaps::reopen(&mut progress);
+        }
+        Ok(progress)
     }
 
     pub(super) fn batch(&self, device: &str) -> Batch {
         let mut batch = Batch::new();
-        catalogue::store(&mut batch, harvest_key(1, device), self);
+        catalogue::store(&mut batch, harvest_key(PROGRESS, device), self);
+        batch.put(CATALOGUE, harvest_key(UPGRADED, device), []);
         batch
     }
 

@@ -8,6 +8,7 @@ mod eviction;
 mod first_pass;
 pub(crate) mod issuers;
 mod job;
+mod older_gaps;
 mod pin;
 mod plan;
 mod port;

@@ -144,6 +144,11 @@ impl Plan {
         self.pending.insert(0, Task::Query(Window::days(first, last)));
     }
 
+    /// Also lists the studies without a date, last.
+    pub(super) fn add_undated(&mut self) {
+        self.pending.insert(0, Task::Query(Window::default()));
+    }
+
     fn untested(&self, key: usize) -> Option<char> {
         characters().nth(self.alphabets[key].tested)
     }

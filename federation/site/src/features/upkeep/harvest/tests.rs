@@ -7,15 +7,15 @@ use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use tessera_clinical::Day;
 use tessera_consensus::wire::{decode, encode};
-use tessera_storage::engine::{Engine, View};
+use tessera_storage::engine::{Batch, Engine, View};
 use tessera_storage::memory::MemoryEngine;
 
 use super::job::{Finished, Pass, Progress, Scope};
 use super::parse_hours;
 use super::plan::{End, Gap, Plan};
 use super::window::{Pattern, Row, Window, parse_time};
-use crate::catalogue::CATALOGUE;
 use crate::catalogue::declared::Presence;
+use crate::catalogue::{self, CATALOGUE};
 use crate::features::pacs::Settings;
 
 const HOUR_MS: u64 = 3_600_000;
@@ -209,6 +209,54 @@ fn a_pass_over_all_days_closes_the_dated_gaps_of_the_first_pass() {
         progress.finish(NOW_MS);
     }
     assert_eq!(progress.gaps(), (vec![gap("")], 1));
+}
+
+/// Stores a progress as release 0.4 did, and reads it.
+fn upgraded(progress: &Progress) -> Progress {
+    let engine = MemoryEngine::open(&[CATALOGUE]).expect("an empty engine");
+    let mut batch = Batch::new();
+    catalogue::store(&mut batch, b"H\x01PACS".to_vec(), progress);
+    engine.submit(batch).expect("submitted");
+    Progress::read(&engine, "PACS").expect("a released record")
+}
+
+fn stored_and_read(progress: &Progress) -> Progress {
+    let engine = MemoryEngine::open(&[CATALOGUE]).expect("an empty engine");
+    engine.submit(progress.batch("PACS")).expect("submitted");
+    Progress::read(&engine, "PACS").expect("a record")
+}
+
+#[test]
+fn a_pass_that_an_earlier_release_gave_up_keeps_a_gap_until_the_undated_studies_are_listed() {
+    let gap = |dates: &str| Gap { dates: dates.into(), times: String::new(), example: String::new() };
+    for (dates, gap_count, lacks_undated) in [
+        ("19000101-20991231", 1, true),
+        ("20270101-20991231", 1, true),
+        ("20240229-20240229", 21, true),
+        ("20240229-20240229", 1, false),
+    ] {
+        let case = format!("{dates}, {gap_count}");
+        let mut plan = Plan::default();
+        plan.gaps = vec![gap(dates)];
+        plan.gap_count = gap_count;
+        let pass = Pass { scope: Scope::Everything, started_ms: NOW_MS, plan };
+        let mut old = Progress { passes: vec![pass], requested: 1, ..Progress::default() };
+        let next = upgraded(&old).passes[0].plan.next();
+        assert!(next == lacks_undated.then(Window::default), "{case}");
+
+        old.finish(NOW_MS);
+        old.passes.push(Pass { scope: Scope::Dated, started_ms: NOW_MS, plan: Plan::default() });
+        assert_eq!(encode(&stored_and_read(&old)), encode(&old), "{case}");
+        let mut progress = stored_and_read(&upgraded(&old));
+        progress.finish(NOW_MS);
+        assert_eq!(progress.gaps().0, Vec::from_iter(lacks_undated.then(|| gap(""))), "{case}");
+
+        progress.start_due(&settings("all"), NOW_MS);
+        let started = progress.passes.first().map(|pass| pass.scope);
+        assert_eq!(started, lacks_undated.then_some(Scope::Everything), "{case}");
+        progress.finish(NOW_MS);
+        assert_eq!(progress.gaps(), (Vec::new(), 0), "{case}");
+    }
 }
 
 #[test]
