@@ -78,7 +78,7 @@ pub(crate) struct Sourced {
     pub day: Option<Day>,
     /// Several if the cloud lists the UID several times, or its series name several institutions.
     pub sources: BTreeSet<Source>,
-    /// Of the listings that the sources were read from.
+    /// Of the listings that the sources were read from. They begin with a tag, unless release 0.4 read them.
     pub fingerprints: Vec<[u8; 16]>,
     /// What it is indexed under, or is about to be.
     pub filed: Option<Target>,

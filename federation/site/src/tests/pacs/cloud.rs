@@ -7,8 +7,8 @@ use tessera_policy::Role;
 
 use super::fake::{Contents, Device, FakePacs, Fault};
 use super::{STUDY, Scene, start_harvest};
-use crate::catalogue::sources::{Sourced, Standing};
-use crate::catalogue::{self, Description, backlog};
+use crate::catalogue::sources::{self, Sourced, Standing};
+use crate::catalogue::{self, Description, backlog, declared};
 use crate::features::harvest::{Answer, AssignmentRow, Change, Harvests, Method, PacsClient, PacsError, Query};
 use crate::internal::{IssuerState, SourceIssuer, decide_issuer, source_issuers};
 use crate::tests::harness::{A, QUIET_PERIOD_MS, World, image_of, object, patient, ready, site_id};
@@ -346,6 +346,65 @@ fn a_study_that_the_cloud_describes_as_another_hospitals_waits_for_a_person() {
 
         scene.wait(scene.harvests.assign(&scene.world[A].caller(), CLOUD, STUDY, "hospital-a", "")).unwrap();
         assert!(scene.reasons_to_wait().is_empty(), "{first_site}");
+    }
+}
+
+/// The hospital's main site and its east wing are one site.
+const WITH_EAST_WING: [[&str; 3]; 3] = [["A", "hospital-a", ""], ["East", "hospital-a", ""], ["T", "township", ""]];
+
+impl Scene {
+    /// Release 0.4 has given a study to hospital A, whose key images describe it. Its image is from `institution`.
+    fn upgraded_with_image_from(institution: &str) -> Self {
+        let scene = Self::with_cloud(&[]);
+        scene.save_table(0, &WITH_EAST_WING);
+        let image = Description { institution: "A".into(), study_date: "20210101".into(), ..image_of(STUDY, "", "1") };
+        let images = vec![addition(&image, "KO"), image];
+        *lock(&scene.pacs) = Contents { images, omits_series_institution: true, ..Contents::default() };
+        scene.rescan();
+        assert_eq!(scene.filed(STUDY), "hospital-a HOSPITAL-A");
+
+        // The study's listing does not show this change.
+        lock(&scene.pacs).images[1].institution = institution.into();
+        let held = &scene.world[A].base.catalogue;
+        let mut record = sources::get(held.view(), CLOUD, STUDY).unwrap().unwrap();
+        record.fingerprints = vec![declared::entry(held.view(), STUDY).unwrap().unwrap().fingerprint];
+        held.set_sourced(&record, true).unwrap();
+        scene
+    }
+
+    /// Returns how many objects were read.
+    fn rescan(&self) -> usize {
+        lock(&self.pacs).described_objects = 0;
+        self.change(Change::Rescan);
+        self.let_workers_run();
+        lock(&self.pacs).described_objects
+    }
+}
+
+#[test]
+fn a_study_that_an_earlier_release_gave_to_the_adding_hospital_waits_for_a_person() {
+    for (fault, reason) in [(Fault::None, "changed"), (Fault::NoImages, "unmatched")] {
+        let scene = Scene::upgraded_with_image_from("T");
+        lock(&scene.pacs).fault = fault;
+        scene.rescan();
+        scene.rescan();
+        assert_eq!((scene.filed(STUDY).as_str(), scene.reasons_to_wait()), ("", vec![reason]), "{fault:?}");
+    }
+}
+
+#[test]
+fn a_study_that_an_earlier_release_assigned_rightly_is_read_once_and_stays_as_it_is() {
+    for (institution, reasons_after_split) in [("A", vec![]), ("East", vec!["ambiguous"])] {
+        let scene = Scene::upgraded_with_image_from(institution);
+        let view = scene.world[A].base.catalogue.view();
+        let before = catalogue::study(view, STUDY).unwrap();
+        assert!(scene.rescan() > 0, "{institution}");
+        assert_eq!(scene.rescan(), 0, "{institution}");
+        assert!(catalogue::study(view, STUDY).unwrap() == before, "{institution}");
+        assert_eq!(scene.filed(STUDY), "hospital-a HOSPITAL-A", "{institution}");
+
+        scene.save_table(1, &[["A", "hospital-a", ""], ["East", "village", ""]]);
+        assert_eq!(scene.reasons_to_wait(), reasons_after_split, "{institution}");
     }
 }
 

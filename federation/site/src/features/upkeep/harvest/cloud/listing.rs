@@ -8,9 +8,9 @@ use tessera_storage::engine::Batch;
 use super::super::job::Scope;
 use super::super::session::Session;
 use super::origin::{self, Origin, source};
-use super::{HarvestError, Harvests, Result, normalised};
+use super::{HarvestError, Harvests, Result, normalised, older_rule};
 use crate::catalogue::declared::{self, Listing, Presence, State};
-use crate::catalogue::sources::{self, Sourced, Standing, Target};
+use crate::catalogue::sources::{self, Source, Sourced, Standing, Target};
 use crate::catalogue::{self, Description, LocalPatient, numberings, removal, stated_issuers};
 use crate::features::pacs::Settings;
 use crate::store::OwnStudy;
@@ -31,6 +31,12 @@ impl From<Sourced> for Reading {
     }
 }
 
+/// Whether a description states a source, as far as it names an institution.
+fn is_stated_by(listed: &Description, source: &Source) -> bool {
+    let is_same_institution = listed.institution.is_empty() || listed.institution == source.institution;
+    is_same_institution && listed.issuer == source.issuer && listed.accession == source.accession
+}
+
 impl Harvests {
     /// Brings the catalogue up to date with one study of a cloud.
     pub(in crate::features) async fn take_from_cloud(
@@ -44,16 +50,16 @@ impl Harvests {
         let (view, uid, cloud) = (self.catalogue.view(), listing.description.study.clone(), settings.device.as_str());
         let placing = self.lock_study(&uid).await;
         let reading = match sources::get(view, cloud, &uid)? {
-            Some(known) if known.fingerprints == [listing.fingerprint] => Reading::from(known),
+            Some(known) if known.fingerprints == [older_rule::tagged(&listing)] => Reading::from(known),
             // It has changed, or another hospital has a study with the same UID.
-            Some(_) => {
+            Some(known) if !older_rule::has_read(&known, std::slice::from_ref(&listing)) => {
                 let mut all = pacs.study(&uid).await?.unwrap_or_default();
                 if all.iter().all(|it| it.fingerprint != listing.fingerprint) {
                     all.push(listing.clone());
                 }
                 self.sourced(pacs, &uid, &all).await?
             }
-            None => self.sourced(pacs, &uid, std::slice::from_ref(&listing)).await?,
+            _ => self.sourced(pacs, &uid, std::slice::from_ref(&listing)).await?,
         };
         let placed = self.place(&reading.record)?;
         let Some(target) = placed.target else { return Ok(()) };
@@ -120,13 +126,14 @@ impl Harvests {
         let (newest, mut found) = (Day::at(self.now_ms(), 0).plus(1), BTreeSet::new());
         record.day =
             listed.iter().filter_map(|it| Day::parse(&it.description.study_date)).filter(|it| *it <= newest).max();
-        let fingerprints = Vec::from_iter(listed.iter().take(SOURCES_MAX).map(|listing| listing.fingerprint));
+        let fingerprints = Vec::from_iter(listed.iter().take(SOURCES_MAX).map(older_rule::tagged));
         let are_named = listed.iter().all(|listing| !listing.description.institution.is_empty());
         if are_named && record.fingerprints == fingerprints {
             return Ok(Reading::from(record));
         }
         let mut other_patient = None;
         let mut is_unknown = false;
+        let mut is_postponed = false;
         for listing in listed.iter().take(SOURCES_MAX) {
             let stated = &listing.description;
             // Nothing has been added to a single series, and several patients' series cannot be told apart.
@@ -151,6 +158,8 @@ impl Harvests {
                 }
                 Origin::Unread(names) if self.still_stands(&record, stated, &names)? => {
                     found.extend(record.sources.iter().cloned());
+                    // The older rule's answer outlasts one failure to read the images, but is not confirmed by it.
+                    is_postponed = older_rule::has_assigned(&record);
                 }
                 Origin::Unread(names) => {
                     found.extend(names.iter().map(|name| source(name, &Description::default())));
@@ -162,9 +171,13 @@ impl Harvests {
                 found.insert(source(&stated.institution, stated));
             }
         }
-        record.sources = if found.len().max(listed.len()) > SOURCES_MAX { BTreeSet::new() } else { found };
+        if found.len().max(listed.len()) > SOURCES_MAX {
+            found.clear();
+        }
+        record.sources = self.with_agreeing_sources(&record, listed, found)?;
         // Without fingerprints it is read again at each pass.
-        record.fingerprints = if is_unknown || other_patient.is_some() { Vec::new() } else { fingerprints };
+        record.fingerprints =
+            if is_unknown || is_postponed || other_patient.is_some() { Vec::new() } else { fingerprints };
         Ok(Reading { record, other_patient })
     }
 
@@ -200,7 +213,7 @@ impl Harvests {
             listed.institution.clone_from(&image.institution);
             listed.accession.clone_from(&image.accession);
         } else if let Some(first) = sources.first()
-            && !sources.contains(&source(&listed.institution, listed))
+            && !sources.iter().any(|source| is_stated_by(listed, source))
         {
             listed.issuer.clone_from(&first.issuer);
             listed.accession.clone_from(&first.accession);

@@ -6,6 +6,7 @@
 
 mod issuers;
 mod listing;
+mod older_rule;
 mod origin;
 mod review;
 mod table;
