@@ -30,11 +30,25 @@ const CORRECTIONS: Record<string, TextKey> = {
 
 export const hasEvent = (finding: Finding, ...kinds: string[]) => finding.events.some(it => kinds.includes(it.kind));
 
-/** Keeps a row's words from passing for a finding that stands as it was raised. */
+/** What has happened to a finding since it was raised, the gravest first. */
+export function changesOf(finding: Finding): TextKey[] {
+  const inPacs = finding.events.filter(({ kind }) => kind === 'study-deleted' || kind === 'study-returned').at(-1)?.kind;
+  const changes: [boolean, TextKey][] = [
+    [hasEvent(finding, 'withdrawn'), 'directWithdrawnTag'],
+    [hasEvent(finding, 'disagreed'), 'directDisputedTag'],
+    [hasEvent(finding, 'moved'), 'directMovedTag'],
+    [inPacs === 'study-deleted', 'directDeletedTag'],
+    [inPacs === 'study-returned', 'directReturnedTag'],
+  ];
+  const named = changes.filter(([hasHappened]) => hasHappened).map(([, text]) => text);
+  // The only revision without an event names an unidentified patient.
+  return !named.length && finding.revision > 1 ? ['directCorrected'] : named;
+}
+
+/** Keeps the finding's text on a row from passing for a finding that stands as it was raised. */
 export function CorrectedTag({ finding }: { finding: Finding }) {
   const { t } = useText();
-  if (hasEvent(finding, 'withdrawn')) return <span className="tag caution">{t('directWithdrawnTag')}</span>;
-  return finding.revision > 1 && <span className="tag caution">{t('directCorrected')}</span>;
+  return changesOf(finding).map(change => <span key={change} className="tag caution">{t(change)}</span>);
 }
 
 function useReload() {

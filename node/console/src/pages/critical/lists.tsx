@@ -15,7 +15,7 @@ import { useSession } from '../../session/state';
 import { useChanges } from '../consultation/changes';
 import { joined, patientIn, type Source, type Task } from '../home/work';
 import { DoctorName, useDoctors } from './doctor';
-import { CorrectedTag, type Finding, FindingCard, hasEvent, RaiseDirect, useSteps } from './finding';
+import { changesOf, CorrectedTag, type Finding, FindingCard, hasEvent, RaiseDirect, useSteps } from './finding';
 
 const SHOWN_MAX = 3;
 
@@ -62,7 +62,7 @@ export function DirectBanner({ hasWatermark }: { hasWatermark?: boolean }) {
               <div key={it.id} className="row spread">
                 <p className="grow"><strong>{t(demandOf(it))}</strong> {joined(patientIn(it), it.examination)}</p>
                 <DoctorName doctor={doctorOf(it.id)} />
-                {it.revision > 1 && <strong>{t('directCorrected')}</strong>}
+                {changesOf(it).map(change => <strong key={change}>{t(change)}</strong>)}
                 <Button size="small" onClick={() => setOpen(true)}>{t('directOpen')}</Button>
               </div>
             ))}
