@@ -62,7 +62,7 @@ pub struct RowFindings {
     /// The statement that decided the risk. Null without a signed report whose conclusion can be read.
     pub quote: Option<String>,
     pub risk: Option<GistRisk>,
-    /// The critical findings, acknowledged or not: the name of a listed one, and the first words of another.
+    /// The critical findings, acknowledged or not: the name of a listed one, and the start and the sides of its text.
     pub critical: Vec<String>,
     /// YYYYMMDD of a case's examination. Null in other rows.
     pub study_date: Option<String>,

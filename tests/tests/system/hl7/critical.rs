@@ -28,7 +28,11 @@ fn a_flagged_report_rings_once_before_its_study_and_again_when_it_is_withdrawn()
         assert_eq!(list(&open["items"]).len(), count, "{status} {flag}: {open}");
         for it in list(&open["items"]) {
             assert!(it["patient_id"] == "P1" && it["text"] == "气胸", "{it}");
-            assert_eq!(open["findings"][text(&it["id"])]["critical"], json!(["气胸"]), "its row has its words");
+            assert_eq!(
+                open["findings"][text(&it["id"])]["critical"],
+                json!(["气胸"]),
+                "its row has the finding's text"
+            );
             let path = format!("/api/v1/critical-findings/{}/actions", text(&it["id"]));
             let step = json!({"action": "acknowledge", "revision": it["revision"]});
             assert_eq!(doctor.post(&path, &step).json()["open"], false);

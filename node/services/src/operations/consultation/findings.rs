@@ -56,7 +56,7 @@ impl Operations {
         }
     }
 
-    /// An error only costs a row its words, because it must not silence an alarm.
+    /// An error only costs a row the finding's text, because it must not silence an alarm.
     pub(super) fn finding_row(&self, finding: &findings::DirectFinding) -> Option<RowFindings> {
         finding_gist(&self.site, &self.caller(), finding).ok().flatten().map(RowFindings::from)
     }

@@ -16,7 +16,7 @@ impl Operations {
         match unopened.raised {
             Raised::InCase(case) => {
                 let caller = self.caller();
-                // An error only costs the row its words.
+                // An error only costs the row the finding's text.
                 let findings = case_gist(&self.site, &caller, &case).ok().flatten().map(Into::into);
                 UnopenedFinding { time, case: Some(self.case_summary(&caller, &case)), finding: None, findings }
             }

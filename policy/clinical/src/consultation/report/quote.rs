@@ -148,12 +148,29 @@ pub(super) fn quote(text: &str, matches: impl Fn(&str) -> bool) -> Option<String
     Some(with_omissions(text, heading.into_iter().chain([shown])))
 }
 
-/// The first clauses of a free text on one line, short enough for a tag.
+/// The sides that a text names. `左右` means "about".
+fn sides_in(text: &str) -> Vec<&'static str> {
+    let lower = text.to_lowercase().replace("左右", "");
+    SIDES.into_iter().filter(|side| lower.contains(side)).collect()
+}
+
+/// The first clauses of a free text on one line, short enough for a tag, and each later one that adds a side.
 pub fn label(text: &str) -> String {
     let line = on_one_line(text);
     let whole = line.trim_end_matches(CLAUSE_ENDS);
-    let shown = beginning(whole, LABEL_CHARS_MAX);
-    if shown.len() == whole.len() { whole.to_owned() } else { format!("{shown}{ELLIPSIS}") }
+    let first = beginning(whole, LABEL_CHARS_MAX);
+    let mut named = sides_in(first);
+    let mut sided = Vec::new();
+    let mut start = first.len();
+    for clause in whole[first.len()..].split_inclusive(CLAUSE_ENDS) {
+        let sides = sides_in(clause);
+        if sides.iter().any(|side| !named.contains(side)) {
+            sided.push(start..start + clause.len());
+            named.extend(sides);
+        }
+        start += clause.len();
+    }
+    with_omissions(whole, std::iter::once(0..first.len()).chain(sided))
 }
 
 #[cfg(test)]
@@ -166,6 +183,20 @@ mod tests {
         for (text, expected) in [("右侧气胸，\n纵隔左移。\n", "右侧气胸， 纵隔左移"), (long.as_str(), "右侧气胸，…")]
         {
             assert_eq!(label(text), expected);
+        }
+    }
+
+    #[test]
+    fn a_label_keeps_every_side() {
+        let long = "长".repeat(LABEL_CHARS_MAX);
+        for (before, after, expected) in [
+            ("大量气胸", "位于右侧。", "大量气胸，…位于右侧"),
+            ("纵隔左移", "右侧气胸，请处理", "纵隔左移，…右侧气胸，…"),
+            ("压缩70%左右", "左侧", "压缩70%左右，…左侧"),
+            ("右侧气胸", "右肺不张", "右侧气胸，…"),
+            ("Pneumothorax", "on the Left", "Pneumothorax，…on the Left"),
+        ] {
+            assert_eq!(label(&format!("{before}，{long}，{after}")), expected);
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::{Caller, Result};
 /// A shorter patient ID or Latin name would match a measurement or a part of a word.
 const NAME_BYTES_MIN: usize = 4;
 
-/// A finding's words without the names and IDs of these patients, since its author wrote it about one of them.
+/// A finding's text without the names and IDs of these patients, since its author wrote it about one of them.
 fn without_patients(label: &str, patients: &[String]) -> String {
     let mut shown = label.to_owned();
     for part in patients.iter().flat_map(|patient| patient.split([' ', '='])) {
@@ -85,7 +85,7 @@ impl Cases {
             return Ok(None);
         }
         let study = finding.study.as_str();
-        if !study.is_empty() && (self.is_sensitive(study)? || self.is_in_doubt(study)?) {
+        if !study.is_empty() && !self.is_quotable(study)? {
             return Ok(None);
         }
         let label = StudyFinding::from(finding.clone()).label();
@@ -98,7 +98,7 @@ mod tests {
     use super::without_patients;
 
     #[test]
-    fn a_moved_findings_words_name_no_former_patient() {
+    fn a_moved_findings_text_names_no_former_patient() {
         let former = ["ZHANG^SAN=张^三 20260107".to_owned(), "李四 30".to_owned()];
         for (label, expected) in [
             ("张三右侧气胸", "***右侧气胸"),

@@ -29,7 +29,7 @@ const RECENT_STUDIES_MAX: usize = 5;
 pub struct RowGist {
     /// `None` without a report, and for one whose conclusion cannot be read.
     pub report: Option<Gist>,
-    /// The critical findings, acknowledged or not: the name of a listed one, and the first words of another.
+    /// The critical findings, acknowledged or not: the name of a listed one, and the start and the sides of its text.
     pub critical: Vec<String>,
     /// YYYYMMDD of a case's examination. Other rows name their study themselves.
     pub study_date: Option<String>,
@@ -79,6 +79,17 @@ impl Cases {
         Ok(!self.holder.authoriser.classifier.classify(&study)?.class.is_ordinary())
     }
 
+    /// Whether an own study was withdrawn, or deleted in its PACS. It may then have been another patient's.
+    fn is_disowned(&self, uid: &str) -> Result<bool> {
+        Ok(self.holder.validity.check(Viewer::Node, &[Ground::Released(uid.into())])?.is_some()
+            || catalogue::declared::is_deleted(self.catalogue.view(), uid)?)
+    }
+
+    /// Whether a row may say anything of an own study.
+    pub(super) fn is_quotable(&self, uid: &str) -> Result<bool> {
+        Ok(!self.is_sensitive(uid)? && !self.is_in_doubt(uid)? && !self.is_disowned(uid)?)
+    }
+
     /// A report may speak of its priors. Only a study's holder knows its class, so elsewhere a signed form stands for it.
     fn has_sensitive_study(&self, case: &Case) -> Result<bool> {
         let is_signed = case.state.request.agreement == Agreement::SignedForm;
@@ -100,8 +111,9 @@ impl Cases {
         if !case.is_own() {
             return Ok(state.identity != Identity::InDoubt);
         }
-        let is_doubted = state.identity != Identity::Confirmed && self.is_in_doubt(state.study().uid.as_str())?;
-        Ok(!is_doubted && self.reported_study(case)?.is_some())
+        let uid = state.study().uid.as_str();
+        let is_doubted = state.identity != Identity::Confirmed && self.is_in_doubt(uid)?;
+        Ok(!is_doubted && !self.is_disowned(uid)? && self.reported_study(case)?.is_some())
     }
 
     fn signed_gist(&self, case: &Case) -> Result<Option<Gist>> {
@@ -209,11 +221,7 @@ impl Cases {
 
     /// What a row says of one of the caller's site's studies. It blocks.
     pub(crate) fn study_gist(&self, caller: &Caller, uid: &str, images: &dyn Images) -> Result<Option<RowGist>> {
-        let grounds = [Ground::Released(uid.into()), Ground::Undoubted(uid.into())];
-        if self.is_sensitive(uid)?
-            || self.holder.validity.check(Viewer::Node, &grounds)?.is_some()
-            || catalogue::declared::is_deleted(self.catalogue.view(), uid)?
-        {
+        if !self.is_quotable(uid)? {
             return Ok(None);
         }
         let mut critical = self.direct_labels(uid)?;
