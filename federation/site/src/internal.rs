@@ -48,7 +48,9 @@ pub use crate::features::recognition::check::lines_about_sites;
 pub use crate::features::recognition::decisions::still_offered;
 pub use crate::features::recognition::meaning::order_with_modality;
 pub use crate::features::reports::feed::texts_before;
-pub use crate::features::reports::withdrawn_findings::{has_withdrawn_finding, keep_withdrawal_marks};
+pub use crate::features::reports::withdrawn_findings::{
+    has_withdrawn_finding, keep_withdrawal_marks, without_withdrawn_findings,
+};
 pub use crate::features::screening::alert::{Alert, order_alerts};
 pub use crate::features::screening::booking::{Planned, PlannedReferral, booking_alert, booking_questions};
 pub use crate::features::screening::saving::{save_order_answers, save_referral_answers};

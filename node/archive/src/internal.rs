@@ -1,9 +1,28 @@
 //! What the node's other crates need. It is no interface, and may change in any release.
 
+use tessera_site::catalogue::ObjectRecord;
 use tessera_site::text::Message;
 
+use crate::Archive;
+use crate::access::{Access, AccessError, StudyAccess};
 use crate::cold::Cold;
 pub use crate::inspection::device_serial;
+use crate::reports::StoredReport;
+
+/// Like [`Access::objects`], with the reports whose critical finding was withdrawn. Show them only through
+/// [`Archive::read_reports`], which adds the warning.
+pub fn objects_to_read(
+    access: &Access,
+    proof: &StudyAccess,
+    instance: Option<&str>,
+) -> Result<Vec<ObjectRecord>, AccessError> {
+    access.all_objects(proof, None, instance)
+}
+
+/// Like [`Archive::read_reports`], without warnings, which a parser would take for the doctor's advice.
+pub fn reports_to_parse(archive: &Archive, objects: Vec<ObjectRecord>) -> Vec<StoredReport> {
+    archive.read_as_stored(objects)
+}
 
 /// The warning that evicted images cannot be read from this copy, if there is one.
 pub fn read_warning(cold: &Cold, copy: &str) -> Option<Message> {

@@ -20,6 +20,7 @@ use tessera_site::catalogue::{self, Disposition, ObjectRecord, StudyRecord, summ
 use tessera_site::features::consultation::derived_uid;
 pub use tessera_site::features::consultation::report_uids as consultation_report_uids;
 use tessera_site::features::reports::{Standing, standings};
+use tessera_site::internal::has_withdrawn_finding;
 use tessera_site::message;
 use tessera_site::ports::ReportFacts;
 use tessera_storage::pixels::ObjectHash;
@@ -31,6 +32,9 @@ use crate::{Archive, describe};
 
 /// The reports of one study that are read for one answer, together.
 const READ_BYTES_MAX: u64 = 32 << 20;
+
+/// The first line of a report whose critical finding was withdrawn.
+const FINDING_WITHDRAWN: &str = "【本报告签发后，该检查的危急值已撤回或经复核否定，请向检查医院核实】";
 
 /// A report's SOP Instance UID, and its content or why that cannot be shown.
 pub type StoredReport = (String, anyhow::Result<Document>);
@@ -68,6 +72,13 @@ fn withdrawn() -> Error {
         "report.withdrawn",
         "this report was withdrawn; attach a corrected one, or give it a new title",
     )
+}
+
+/// `None` for a PDF, which cannot take the warning. Its text is filed beside it.
+fn warned_of_withdrawal(document: Document) -> Option<Document> {
+    let Content::Text(text) = &document.content else { return None };
+    let content = Content::Text(format!("{FINDING_WITHDRAWN}\n{text}"));
+    Some(Document { content, ..document })
 }
 
 impl Archive {
@@ -275,8 +286,29 @@ impl Archive {
         Ok(false)
     }
 
-    /// The documents among a study's objects, newest first, whatever their standing. Blocks for the disk.
-    pub fn read_reports(&self, mut objects: Vec<ObjectRecord>) -> Vec<StoredReport> {
+    /// The documents among a study's objects, newest first, whatever their standing. A report whose critical finding
+    /// was withdrawn begins with a warning, and lacks its PDF. Blocks for the disk.
+    pub fn read_reports(&self, objects: Vec<ObjectRecord>) -> Vec<StoredReport> {
+        let mut marks = BTreeMap::new();
+        for ObjectRecord { description, receipt, .. } in &objects {
+            let is_marked = has_withdrawn_finding(self.catalogue.view(), description, receipt.fetched_from.as_deref());
+            if !matches!(is_marked, Ok(false)) {
+                marks.insert(description.sop_instance.clone(), is_marked);
+            }
+        }
+        let mut reports = Vec::new();
+        for (sop, stored) in self.read_as_stored(objects) {
+            let shown = match marks.remove(&sop) {
+                None => Some(stored),
+                Some(Ok(_)) => stored.map(warned_of_withdrawal).transpose(),
+                Some(Err(error)) => Some(Err(error.into())),
+            };
+            reports.extend(shown.map(|document| (sop, document)));
+        }
+        reports
+    }
+
+    pub(crate) fn read_as_stored(&self, mut objects: Vec<ObjectRecord>) -> Vec<StoredReport> {
         objects.retain(catalogue::moves::is_document);
         objects.sort_by_key(|object| std::cmp::Reverse(object.receipt.received_ms));
         let mut room = READ_BYTES_MAX;
@@ -293,5 +325,46 @@ impl Archive {
             objects.iter().map(|it| (it.description.sop_instance.clone(), read(it))).collect();
         reports.sort_by_cached_key(|(_, report)| std::cmp::Reverse(report.as_ref().map(|it| it.time.clone()).ok()));
         reports
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tessera_federation::retrieve::wire::v1::Reading;
+    use tessera_site::catalogue::copies;
+    use tessera_site::internal::keep_withdrawal_marks;
+
+    use super::*;
+    use crate::testing::{Bench, copy_id, data_set, manifest, whole};
+
+    #[test]
+    fn a_report_with_a_withdrawn_finding_is_read_as_text_under_a_warning() {
+        let bench = Bench::default();
+        let catalogue = bench.archive.catalogue();
+        bench.device_sends(&data_set("1.2.3", "1.2.3.1.1", "chest"));
+        let study = catalogue::study(catalogue.view(), "1.2.3").expect("the catalogue").expect("the study");
+        let write = |sop: &str, content: Content| {
+            let document =
+                Document { title: "报告".into(), author: "王".into(), time: "2026-01-31 08:00".into(), content };
+            report::write_replacing(&subject_of(&study), &format!("{sop}.1"), sop, &document, &[]).expect("a report")
+        };
+        let text = write("1.2.4", Content::Text("左侧气胸".into()));
+        let pdf = write("1.2.5", Content::Pdf(b"%PDF-1.4\n%%EOF".to_vec()));
+        let files = [text, pdf];
+        let id = copy_id("county-b", 1, 1);
+        whole(&bench.archive, &id, &files);
+        let warned = || {
+            let objects = copies::objects(catalogue.view(), &id, None).expect("objects");
+            let documents = bench.archive.read_reports(objects).into_iter().map(|(_, read)| read.expect("a document"));
+            Vec::from_iter(documents.map(|document| match document.content {
+                Content::Text(text) => text.starts_with(FINDING_WITHDRAWN) && text.contains("左侧气胸"),
+                Content::Pdf(_) => false,
+            }))
+        };
+        assert_eq!(warned(), [false, false]);
+
+        let marks = [0, 1].map(|first| Reading { first, count: 0, character_set: "FINDING WITHDRAWN".into() });
+        keep_withdrawal_marks(catalogue, &manifest(&id, &files), &marks).expect("the marks");
+        assert_eq!(warned(), [true]);
     }
 }

@@ -8,6 +8,7 @@ use tessera_site::catalogue::{self, LocalPatient, ObjectRecord, SeriesRecord, St
 use tessera_site::features::audit::Concerning;
 use tessera_site::features::deidentified::DeidentifiedCopy;
 use tessera_site::features::validity::OnScreen;
+use tessera_site::internal::without_withdrawn_findings;
 
 use super::presence::availability;
 use super::{Access, AccessError, CopyUnavailable, RequestContext};
@@ -114,9 +115,19 @@ impl StudyAccess {
 }
 
 impl Access {
-    /// Returns the objects of a study, of one series, or one instance of a series. The result is never empty. Blocks
-    /// for the disk.
+    /// Returns the objects of a study, of one series, or one instance of a series, apart from reports whose critical
+    /// finding was withdrawn. The result is never empty. Blocks for the disk.
     pub fn objects(
+        &self,
+        proof: &StudyAccess,
+        series: Option<&str>,
+        instance: Option<&str>,
+    ) -> Result<Vec<ObjectRecord>, AccessError> {
+        let objects = without_withdrawn_findings(self.view(), self.all_objects(proof, series, instance)?)?;
+        if objects.is_empty() { Err(AccessError::ObjectNotFound) } else { Ok(objects) }
+    }
+
+    pub(crate) fn all_objects(
         &self,
         proof: &StudyAccess,
         series: Option<&str>,

@@ -8,6 +8,7 @@ use tessera_clinical::facts::is_report;
 use tessera_site::catalogue::copies::{self, CopyId, CopyRecord, CopyState};
 use tessera_site::catalogue::{self, ObjectRecord, SeriesRecord, StudyRecord};
 use tessera_site::features::audit::Concerning;
+use tessera_site::internal::{has_withdrawn_finding, without_withdrawn_findings};
 use tessera_storage::engine::View;
 
 use super::attributes::{
@@ -269,7 +270,14 @@ fn listed_series(search: &Search, hit: &Hit) -> Result<Vec<SeriesRecord>, QueryE
 }
 
 pub(super) fn series(search: &Search, hit: Hit, _: &Cancellation) -> Result<Vec<SeriesRecord>, QueryError> {
-    let mut all = listed_series(search, &hit)?;
+    let holder = hit.copy.as_ref().map(|copy| copy.holder.as_str());
+    let mut all = Vec::new();
+    for series in listed_series(search, &hit)? {
+        // A filed report has a series of its own.
+        if !has_withdrawn_finding(search.access.view(), &series.description, holder)? {
+            all.push(series);
+        }
+    }
     all.retain(|series| search.query.matches(&series.description, Level::Series));
     all.sort_by_key(|series| number_key(&series.description.series_number));
     Ok(all)
@@ -290,6 +298,7 @@ pub(super) fn instances(search: &Search, hit: Hit, _: &Cancellation) -> Result<V
     if hit.copy.is_none() {
         all.extend(search.access.results(study)?);
     }
+    let mut all = without_withdrawn_findings(view, all)?;
     all.retain(|object| {
         query.matches(&object.description, Level::Series) && query.matches(&object.description, Level::Instance)
     });

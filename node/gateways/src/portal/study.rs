@@ -6,7 +6,8 @@ use std::sync::Arc;
 use axum::body::Body;
 use serde::Serialize;
 use tessera_archive::Archive;
-use tessera_archive::access::{Access, RequestContext, StudyAccess};
+use tessera_archive::access::{Access, AccessError, RequestContext, StudyAccess};
+use tessera_archive::internal::objects_to_read;
 use tessera_archive::reports::StoredReport;
 use tessera_base::time::rfc3339;
 use tessera_dicom::charset::display_name;
@@ -17,6 +18,7 @@ use tessera_services::media::Export;
 use tessera_services::reporting::transcript;
 use tessera_site::catalogue::{ObjectRecord, StudyRecord};
 use tessera_site::features::film::{FilmError, Visit};
+use tessera_site::internal::without_withdrawn_findings;
 
 use super::{Portal, PortalError, Result};
 use crate::http::{
@@ -145,7 +147,7 @@ impl Portal {
         let (access, proof) = self.open(visit).await?;
         let (portal, visit) = (self.clone(), visit.clone());
         let read = move || {
-            let done = work(&portal, access.archive(), access.objects(&proof, None, instance.as_deref())?)?;
+            let done = work(&portal, access.archive(), objects_to_read(&access, &proof, instance.as_deref())?)?;
             portal.service.recheck(&visit)?;
             Ok(done)
         };
@@ -264,7 +266,11 @@ impl Portal {
 
     /// A ZIP archive. Each DICOM file has the sharing mark, with the ID of the film or the expert link.
     pub async fn download(self: &Arc<Self>, visit: &Visit, is_signed: bool) -> Result<Body> {
-        let objects = self.read(visit, None, |_, archive, objects| Ok(archive.with_current_reports(objects))).await?;
+        let files = |_: &Self, archive: &Archive, objects: Vec<ObjectRecord>| -> Result<Vec<ObjectRecord>> {
+            let current = archive.with_current_reports(objects);
+            Ok(without_withdrawn_findings(archive.catalogue().view(), current).map_err(AccessError::from)?)
+        };
+        let objects = self.read(visit, None, files).await?;
         let (turn, share) = self.workload.download_turn(&self.workload.archives, &visit.link.id).await?;
         let now = self.service.record_download(visit, objects.len()).await?;
         let time = format!("{}+0000", rfc3339(now.0).replace(|it: char| !it.is_ascii_digit(), ""));

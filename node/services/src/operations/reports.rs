@@ -1,6 +1,6 @@
 //! `tessera report`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::{bail, ensure};
@@ -13,6 +13,7 @@ use tessera_api::quality::{
 use tessera_api::{Error, Kind, Result};
 use tessera_archive::Archive;
 use tessera_archive::access::{Access, AccessError, RequestContext, StudyAccess};
+use tessera_archive::internal::objects_to_read;
 use tessera_archive::reports::StoredReport;
 use tessera_base::internal::spawn_blocking;
 use tessera_base::time::{now_ms, rfc3339};
@@ -25,7 +26,6 @@ use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::disclosure::FetchStudy;
 use tessera_site::features::reports::{DEFAULT_TITLE, Standing};
 use tessera_site::features::validity::OnScreen;
-use tessera_site::internal::has_withdrawn_finding;
 use tessera_site::message;
 
 use super::catalogue::{decode_file, invalid_file};
@@ -77,25 +77,8 @@ fn doctors_reports(archive: &Archive, mut objects: Vec<ObjectRecord>) -> Vec<Rep
     objects.retain(|it| is_report(&it.description.sop_class));
     let stated = objects.iter().map(|it| (it.description.sop_instance.clone(), stated_in(&it.description)));
     let mut persons = BTreeMap::from_iter(stated);
-    let marked = with_withdrawn_finding(archive, &objects);
     let reports = documents(archive, objects).into_iter().filter(|it| it.standing != Some(ReportStanding::NotAReport));
-    let reports = reports.map(|it| Report { person: persons.remove(&it.sop_instance_uid), ..it });
-    reports
-        .map(|report| if marked.contains(&report.sop_instance_uid) { marked_withdrawal(report) } else { report })
-        .collect()
-}
-
-/// The SOP instance UIDs of the reports whose critical finding was withdrawn. An unreadable mark counts as one.
-fn with_withdrawn_finding(archive: &Archive, reports: &[ObjectRecord]) -> BTreeSet<String> {
-    let view = archive.catalogue().view();
-    let marked = reports.iter().filter(|report| has_withdrawn_finding(view, report).unwrap_or(true));
-    marked.map(|report| report.description.sop_instance.clone()).collect()
-}
-
-/// The title stays, because it pairs the text with its PDF.
-fn marked_withdrawal(report: Report) -> Report {
-    let warning = "【本报告签发后，该检查的危急值已撤回或经复核否定，请向检查医院核实】";
-    Report { text: report.text.map(|text| format!("{warning}\n{text}")), ..report }
+    reports.map(|it| Report { person: persons.remove(&it.sop_instance_uid), ..it }).collect()
 }
 
 /// Whatever shows or quotes a report of a study that its PACS has deleted then shows the warning too.
@@ -205,7 +188,7 @@ impl Operations {
     pub async fn read_reports(access: &Arc<Access>, proof: StudyAccess) -> Result<Vec<Report>, AccessError> {
         let (access, arrived) = (access.clone(), access.await_reports(&proof).await?);
         let is_deleted = access.is_deleted_in_pacs(&proof)?;
-        let read = move || match arrived.map_or_else(|| access.objects(&proof, None, None), Ok) {
+        let read = move || match arrived.map_or_else(|| objects_to_read(&access, &proof, None), Ok) {
             // All of its objects are in the PACS.
             Err(AccessError::ObjectNotFound) if proof.copy().is_none() => Ok(Vec::new()),
             objects => objects.map(|mut objects| {

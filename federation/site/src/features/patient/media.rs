@@ -175,7 +175,8 @@ impl MediaSigner {
         {
             return Ok(MediaState::Unknown);
         }
-        let current = self.marks(reports::current(&*self.images, &objects)?);
+        let exportable = reports::withdrawn_findings::without_withdrawn_findings(view, objects.clone())?;
+        let current = self.marks(reports::current(&*self.images, &exportable)?);
         Ok(if current == ticket.reports {
             MediaState::Current
         } else if current.is_superset(&ticket.reports) {

@@ -15,6 +15,7 @@ use crate::features::classification::{Class, Classifier};
 use crate::features::deletions::{Item, was_deleted};
 use crate::features::patients::Identities;
 use crate::features::registration::Registrations;
+use crate::features::reports::withdrawn_findings::has_withdrawn_finding;
 use crate::features::reports::{Standing, standings};
 use crate::ports::Images;
 use crate::store::Store;
@@ -133,6 +134,11 @@ impl ImageExport {
         let reports = standings(&objects, |it| Result::<_>::Ok(self.images.report_facts(it).ok().flatten()))?;
         let reports = reports.into_iter().filter(|(_, standing)| *standing == Standing::Replaced);
         outdated.extend(reports.map(|(it, _)| it.description.sop_instance.clone()));
+        for object in &objects {
+            if has_withdrawn_finding(view, &object.description, None)? {
+                outdated.insert(object.description.sop_instance.clone());
+            }
+        }
         let sort = |it: ObjectRecord| match outdated.contains(&it.description.sop_instance) {
             true => (it, Category::Withdrawn),
             false => (it, category),

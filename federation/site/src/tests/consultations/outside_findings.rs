@@ -2,11 +2,15 @@
 
 use super::*;
 use crate::catalogue;
+use crate::catalogue::renditions::pdf_uid;
 use crate::features::consultation::findings::{DirectFinding, FindingStep, NewFinding};
 use crate::features::consultation::report_uids;
 use crate::features::encounters::OpenEncounter;
-use crate::features::reports::withdrawn_findings::{has_withdrawn_finding, keep_withdrawal_marks, withdrawal_marks};
-use crate::internal::{awaits_correction, finding_gist, patient_findings, patient_gist};
+use crate::features::registration::EraseStudy;
+use crate::features::reports::withdrawn_findings::{
+    keep_withdrawal_marks, marked_count, withdrawal_marks, without_withdrawn_findings,
+};
+use crate::internal::{awaits_correction, finding_gist, patient_findings, patient_gist, report_findings};
 use crate::tests::harness::patient;
 
 fn raise(alliance: &Alliance, study: &str, text: &str) -> DirectFinding {
@@ -83,13 +87,72 @@ fn a_filed_report_with_a_withdrawn_finding_is_marked_here_and_where_it_is_fetche
         let mut fetched = filed.clone();
         fetched.receipt.fetched_from = Some(study.site);
         [
-            has_withdrawn_finding(holder.view(), &filed).unwrap(),
-            has_withdrawn_finding(fetcher.view(), &fetched).unwrap(),
+            without_withdrawn_findings(holder.view(), vec![filed]).unwrap().is_empty(),
+            without_withdrawn_findings(fetcher.view(), vec![fetched]).unwrap().is_empty(),
         ]
     };
     assert_eq!(marks(), [false, false]);
     withdraw(&alliance, &finding);
     assert_eq!(marks(), [true, true]);
+}
+
+#[test]
+fn a_withdrawn_finding_withholds_every_file_up_to_its_report_and_warns_in_the_cases_own() {
+    let alliance = Alliance::new();
+    let id = alliance.accepted_by("chest", new_case(CHEST, Service::Difficult));
+    let correct = |impression: &str| {
+        let correction = Submission { reason: "更正".into(), is_confirmed: true, ..report(impression) };
+        alliance.submit("chest", &id, correction).unwrap();
+    };
+    alliance.read("chest", &id);
+    alliance.pass(1);
+    let finding = raise(&alliance, CHEST, "左侧气胸");
+    correct("左侧气胸。");
+    withdraw(&alliance, &finding);
+    correct("右侧气胸。");
+
+    let node = &alliance[CLINIC];
+    let catalogue = &node.base.catalogue;
+    let doctor = alliance.user("doctor").1;
+    let case = alliance.seen_by("doctor", &id);
+    for (version, is_withheld, is_warned) in [(1, true, false), (2, true, true), (3, false, false)] {
+        let (_, text) = report_uids(case.id(), version);
+        for sop in [pdf_uid(&text), text] {
+            alliance.store_report(&sop);
+            let filed = catalogue::object(catalogue.view(), &sop).unwrap().unwrap();
+            let handed_out = without_withdrawn_findings(catalogue.view(), vec![filed]).unwrap();
+            assert_eq!(handed_out.is_empty(), is_withheld, "version {version}");
+        }
+        let stated = report_findings(node, &doctor, &case, case.state.version(version).unwrap()).unwrap();
+        let warnings = Vec::from_iter(stated.iter().map(|finding| finding.line().starts_with("【危急值已撤回】")));
+        assert_eq!(warnings, Vec::from_iter(is_warned.then_some(true)), "version {version}");
+    }
+    assert_eq!(marked_count(catalogue.view(), CHEST).unwrap(), 4);
+}
+
+#[test]
+fn a_listed_findings_row_has_its_side_until_its_study_is_withdrawn() {
+    let alliance = Alliance::new();
+    let node = &alliance[CLINIC];
+    let (service, doctor) = alliance.user("doctor");
+    let new = NewFinding {
+        study: CHEST.into(),
+        code: "massive-pleural-collection".into(),
+        text: "右侧，肺压缩70%。".into(),
+        ..NewFinding::default()
+    };
+    let finding = ok(service.findings.raise(&doctor, &new));
+    let rows = || {
+        let task = finding_gist(node, &doctor, &finding).unwrap();
+        let card = patient_gist(node, &doctor, &patient(1)).unwrap().map(|result| result.gist);
+        [task, card].map(|row| row.map(|row| row.critical.concat()))
+    };
+    let expected = "大量胸腔积液、积血或积气（右侧，肺压缩70%）";
+    assert_eq!(rows(), [Some(expected.to_owned()), Some(expected.to_owned())]);
+
+    ok(node.registration.erasure.erase(&node.caller(), EraseStudy { study: CHEST.into(), reason: "asked".into() }));
+    alliance.pass(1);
+    assert_eq!(rows(), [None, None]);
 }
 
 #[test]
@@ -131,7 +194,7 @@ fn a_moved_studys_finding_says_so_on_its_patients_card_and_page_and_names_nobody
 }
 
 #[test]
-fn the_row_of_a_finding_without_a_case_has_its_words_for_those_who_read_a_cases_row() {
+fn the_row_of_a_finding_without_a_case_has_the_findings_text_for_those_who_read_a_cases_row() {
     let alliance = Alliance::new();
     let node = &alliance[CLINIC];
     let finding = raise(&alliance, CHEST, "气管插管误入食管。");

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tessera_archive::Archive;
 use tessera_archive::deidentified::CopyStore;
+use tessera_archive::internal::reports_to_parse;
 use tessera_base::say;
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_clinical::facts::ImageFacts;
@@ -71,7 +72,7 @@ impl Images for ArchiveImages {
     }
 
     fn report_wording(&self, object: &ObjectRecord) -> Result<Option<String>, ImageError> {
-        match self.0.read_reports(vec![object.clone()]).pop().map(|(_, read)| read.map(|it| it.content)) {
+        match reports_to_parse(&self.0, vec![object.clone()]).pop().map(|(_, read)| read.map(|it| it.content)) {
             Some(Ok(Content::Text(text))) => Ok(Some(text)),
             // It may be readable later.
             Some(Err(error)) if error.is::<std::io::Error>() || error.is::<StoreError>() => Err(failed(error)),

@@ -1,6 +1,8 @@
 //! Marks the filed reports whose critical finding was withdrawn after signing, here and at the sites that fetch them.
 //!
 //! The marks are in the catalogue, where the archive reads them. They travel beside each offer of the study.
+//!
+//! A marked report is read only as text under a warning. Its files cannot carry one, so they are not handed out.
 
 use tessera_clinical::facts::is_report;
 use tessera_federation::retrieve::wire::v1::Reading;
@@ -8,7 +10,7 @@ use tessera_federation::wire::v1::Manifest;
 use tessera_storage::engine::{Batch, View};
 
 use crate::Result;
-use crate::catalogue::{self, Catalogue, ObjectRecord};
+use crate::catalogue::{self, Catalogue, CatalogueError, Description, ObjectRecord, retired};
 
 /// Before the report's SOP instance UID and, for a fetched one, its holder.
 const PREFIX: &[u8] = b"Zw";
@@ -17,7 +19,7 @@ fn key(sop: &str, holder: Option<&str>) -> Vec<u8> {
     [PREFIX, sop.as_bytes(), b"/", holder.unwrap_or_default().as_bytes()].concat()
 }
 
-fn is_marked(view: &dyn View, key: &[u8]) -> Result<bool> {
+fn is_marked(view: &dyn View, key: &[u8]) -> Result<bool, CatalogueError> {
     Ok(catalogue::read::<bool>(view, key)?.is_some())
 }
 
@@ -47,9 +49,39 @@ pub(crate) fn mark_withdrawn_finding(catalogue: &Catalogue, sop: &str) -> Result
     mark(catalogue, key(sop, None))
 }
 
-/// Whether a report is marked, here or at its holder.
-pub fn has_withdrawn_finding(view: &dyn View, report: &ObjectRecord) -> Result<bool> {
-    is_marked(view, &key(&report.description.sop_instance, report.receipt.fetched_from.as_deref()))
+/// Whether an object is a marked report. `holder` is the site that it was fetched from.
+pub fn has_withdrawn_finding(
+    view: &dyn View,
+    object: &Description,
+    holder: Option<&str>,
+) -> Result<bool, CatalogueError> {
+    Ok(is_report(&object.sop_class) && is_marked(view, &key(&object.sop_instance, holder))?)
+}
+
+/// The objects that may be handed out as files.
+pub fn without_withdrawn_findings(
+    view: &dyn View,
+    objects: Vec<ObjectRecord>,
+) -> Result<Vec<ObjectRecord>, CatalogueError> {
+    let mut unmarked = Vec::with_capacity(objects.len());
+    for object in objects {
+        if !has_withdrawn_finding(view, &object.description, object.receipt.fetched_from.as_deref())? {
+            unmarked.push(object);
+        }
+    }
+    Ok(unmarked)
+}
+
+/// How many reports of an own study are marked. It includes those that have left the study, so it never falls.
+pub(crate) fn marked_count(view: &dyn View, study: &str) -> Result<usize> {
+    // Each filed report has a series of its own.
+    let present = catalogue::series_of(view, study)?.into_iter().map(|series| series.description);
+    let gone = retired::of_study(view, study)?.into_iter().map(|retired| retired.object.description);
+    let mut count = 0;
+    for object in present.chain(gone) {
+        count += usize::from(has_withdrawn_finding(view, &object, None)?);
+    }
+    Ok(count)
 }
 
 /// For the offer of an own study.

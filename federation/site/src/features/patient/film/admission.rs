@@ -9,6 +9,7 @@ use super::{FilmError, MINUTE_MS, Portal, revocations};
 use crate::catalogue::{declared, retired};
 use crate::features::audit::Action;
 use crate::features::pacs::{self, Confirmation};
+use crate::features::reports::withdrawn_findings::marked_count;
 use crate::shares::Limit;
 use crate::{Caller, Result, SiteError, message};
 
@@ -213,7 +214,8 @@ impl Portal {
 
     pub(super) fn edition_of(&self, study: &str) -> Result<usize> {
         let view = self.links.catalogue.view();
-        Ok(retired::of_study(view, study)?.len() + crate::catalogue::replaced::of_study(view, study)?.len())
+        let outdated = retired::of_study(view, study)?.len() + crate::catalogue::replaced::of_study(view, study)?.len();
+        Ok(outdated + marked_count(view, study)?)
     }
 
     fn is_admitted(&self, session: &Session, link: &Link) -> bool {

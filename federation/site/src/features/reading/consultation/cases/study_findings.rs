@@ -8,6 +8,9 @@ use crate::features::consultation::findings::{self, DirectFinding, FindingChange
 use crate::features::consultation::{Case, Critical, IssuedReport};
 use crate::{Caller, Result};
 
+/// Stands in a report for a finding that was withdrawn after signing, which the report's text may still rely on.
+const WITHDRAWN_SINCE: &str = "【危急值已撤回】本报告签发后，该检查有危急值已撤回或经复核否定，请向检查医院核实。";
+
 pub struct StudyFinding {
     /// Empty for a finding that the list lacks.
     pub code: String,
@@ -34,9 +37,16 @@ impl StudyFinding {
         self.code.is_empty() && !self.text.is_empty()
     }
 
-    /// For the row of somebody who may read the report.
+    /// For the row of somebody who may read the report. Only the typed text has the side.
     pub(super) fn label(&self) -> String {
-        if self.is_free_text() { label(&self.text) } else { self.name.clone() }
+        let typed = label(&self.text);
+        if typed.is_empty() {
+            self.name.clone()
+        } else if self.is_free_text() || typed.contains(&self.name) {
+            typed
+        } else {
+            format!("{}（{typed}）", self.name)
+        }
     }
 
     /// For a report.
@@ -79,7 +89,8 @@ impl Cases {
         Ok(all)
     }
 
-    /// The findings that were raised before a report and still stand, the oldest first. A certificate signs none of them.
+    /// The findings that were raised before a report and still stand, the oldest first, and a warning if one was
+    /// withdrawn after it. A certificate signs none of them.
     pub(crate) fn report_findings(
         &self,
         caller: &Caller,
@@ -91,6 +102,12 @@ impl Cases {
         for entry in case.entries().take_while(|entry| entry.id != report.id) {
             let raised = case.state.critical.iter().find(|finding| finding.id == entry.id);
             all.extend(raised.map(StudyFinding::from));
+        }
+        for entry in case.entries() {
+            if report.version.is_some() && entry.version_with_withdrawn_finding() == report.version {
+                let text = WITHDRAWN_SINCE.to_owned();
+                all.push(StudyFinding { code: String::new(), name: String::new(), text, at: entry.logged });
+            }
         }
         all.sort_by_key(|finding| finding.at);
         Ok(all)

@@ -6,6 +6,7 @@
 use tessera_consensus::UnixMillis;
 
 use super::Cases;
+use crate::catalogue::renditions::pdf_uid;
 use crate::features::consultation::findings::{self, DirectFinding, FindingChange};
 use crate::features::consultation::log::notes;
 use crate::features::consultation::wire::{Event, Person, Source};
@@ -61,12 +62,24 @@ impl Cases {
         Ok(versions)
     }
 
+    /// Marks a version's filed text and PDF. The earlier versions are marked too, lest a reader who is not given the
+    /// newest file take an older one for current.
+    fn mark_filed_reports(&self, case: &Case, newest: u32) -> Result<()> {
+        let signed = case.state.reports.iter().filter(|report| report.signer.is_some());
+        for version in signed.filter_map(|report| report.version).filter(|version| *version <= newest) {
+            let (_, text) = report_uids(case.id(), version);
+            mark_withdrawn_finding(&self.catalogue, &pdf_uid(&text))?;
+            mark_withdrawn_finding(&self.catalogue, &text)?;
+        }
+        Ok(())
+    }
+
     /// Marks an own case's filed reports, and returns the notes that its log lacks.
     pub(super) fn follow_withdrawn_findings(&self, case: &Case) -> Result<Vec<Event>> {
         let mut events = Vec::new();
         for version in self.versions_with_withdrawn_finding(case)? {
             // A kept report follows its study to another patient, but the case does not.
-            mark_withdrawn_finding(&self.catalogue, &report_uids(case.id(), version).1)?;
+            self.mark_filed_reports(case, version)?;
             if !case.notes_withdrawn_finding(version) && self.reported_study(case)?.is_some() {
                 events.push(notes::withdrawn_finding(version));
             }
