@@ -18,8 +18,8 @@ export const ISSUER_TEXT = {
   issuerRestore: ['Let it count again', '恢复采用'],
   issuerKeep: ['It is another numbering', '这是另一套患者号'],
   issuerChanged: [
-    '{changed} studies change their issuer and are registered again: {linked} become linked, and {unlinked} lose their link.',
-    '{changed} 例检查将更换分配机构并重新登记，其中 {linked} 例可关联到患者，{unlinked} 例将失去关联。',
+    '{changed} studies change their issuer and are registered again: {linked} become linked without a conflict, and {unlinked} lose their link.',
+    '{changed} 例检查将更换分配机构并重新登记，其中 {linked} 例可直接关联到患者，{unlinked} 例将失去关联。',
   ],
   issuerChangedInCloud: [
     '{linked} studies get their hospital, and {unlinked} are withdrawn and wait for a person.',

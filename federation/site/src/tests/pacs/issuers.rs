@@ -1,5 +1,7 @@
 //! Hospital A's PACS or device states an issuer for each patient, as dcm4chee does.
 
+use std::collections::BTreeSet;
+
 use tessera_policy::Role;
 
 use super::Scene;
@@ -51,6 +53,18 @@ impl Scene {
         catalogue::study(self.world[A].base.catalogue.view(), uid).unwrap().unwrap().patient.issuer
     }
 
+    /// The studies that the identity review has.
+    fn in_review(&self) -> BTreeSet<String> {
+        let identities = &self.world[A].identity.identities;
+        let mut found = BTreeSet::new();
+        for study in catalogue::studies_after(self.world[A].base.catalogue.view(), "", 100).unwrap() {
+            if identities.needs_review(&study, &identities.resolve(&study).unwrap()).unwrap() {
+                found.insert(study.description.study);
+            }
+        }
+        found
+    }
+
     fn studies_of_person(&self) -> usize {
         self.world[B].person(&identifier(PERSON)).found.current().len()
     }
@@ -88,13 +102,53 @@ fn two_people_with_one_patient_id_go_to_the_review_when_their_issuers_are_ignore
     let scene = Scene::with_rows(vec![stamped(21, "21", "张三"), stamped(22, "22", "李四"), stamped(23, "22", "王五")]);
     let node = &scene.world[A];
     let effect = scene.wait(preview_issuer(&scene.harvests, &node.caller(), &subject("PACS", "DCM4CHEE.*"), true));
-    assert_eq!(effect.unwrap(), IssuerEffect { changed: 3, linked: 2, conflicts: 1, ..IssuerEffect::default() });
+    assert_eq!(effect.unwrap(), IssuerEffect { changed: 3, linked: 1, conflicts: 2, ..IssuerEffect::default() });
     scene.decide_on("PACS", true);
     let is_under_review = |uid: &str| {
         let study = catalogue::study(node.base.catalogue.view(), uid).unwrap().unwrap();
         node.identity.identities.is_under_review(&study).unwrap()
     };
     assert_eq!(["2.25.21", "2.25.22", "2.25.23"].map(is_under_review), [false, true, true]);
+}
+
+#[test]
+fn a_preview_counts_the_conflicts_that_the_decision_causes() {
+    let own = |number: u32, patient_id: &str, name: &str| Description {
+        issuer: OWN_ISSUER.into(),
+        ..stamped(number, patient_id, name)
+    };
+    let of_sex = |number: u32, sex: &str| Description { sex: sex.into(), ..stamped(number, "P4078", "张三") };
+    let born = |number: u32, date: &str| Description { birth_date: date.into(), ..stamped(number, "P4078", "张三") };
+    let cases = [
+        ("one person", vec![stamped(21, "21", "张三"), stamped(22, "21", "张三")], 0),
+        ("two names", vec![stamped(21, "21", "张三"), stamped(22, "21", "张三"), stamped(23, "21", "李四")], 3),
+        ("two sexes", vec![of_sex(21, "M"), of_sex(22, "F")], 2),
+        ("two birth dates", vec![born(21, "19550305"), born(22, "19900707")], 2),
+        ("a study that stays", vec![own(21, "21", "张三"), stamped(22, "21", "李四")], 2),
+        ("two patient IDs of one person", vec![stamped(21, "21", "张三"), stamped(22, "31", "李四")], 2),
+        ("a row", vec![stamped(21, "P4032", "李四")], 1),
+        (
+            "another patient's conflict",
+            vec![own(21, "22", "张三"), own(22, "22", "李四"), stamped(23, "21", "王五")],
+            0,
+        ),
+    ];
+    for (case, images, expected) in cases {
+        let scene = Scene::with_rows(images);
+        let node = &scene.world[A];
+        node.load_rows(&[
+            "HOSPITAL-A,31,resident,000000198001010021",
+            "HOSPITAL-A,P4032,resident,11010119500101005X,赵六",
+        ]);
+        for (is_ignored, expected) in [(true, expected), (false, 0)] {
+            let before = scene.in_review();
+            let preview =
+                scene.wait(preview_issuer(&scene.harvests, &node.caller(), &subject("PACS", "DCM4CHEE.*"), is_ignored));
+            scene.decide_on("PACS", is_ignored);
+            let caused = scene.in_review().difference(&before).count() as u64;
+            assert_eq!((preview.unwrap().conflicts, caused), (expected, expected), "{case}, ignored: {is_ignored}");
+        }
+    }
 }
 
 #[test]

@@ -9,6 +9,7 @@ use tessera_policy::{Demographics, Disagreement, Identifier, IdentifierKind, Res
 use tessera_storage::engine::Batch;
 
 use super::Identities;
+use super::refiling::Filing;
 use crate::Result;
 use crate::catalogue::{self, StudyRecord, declared, holds, summary};
 use crate::store::moving::moves;
@@ -92,10 +93,14 @@ fn acceptance_name(one: &Statement, other: &Statement) -> [(Identifier, Demograp
 impl Identities {
     /// The studies under `local`, and under the other patient IDs that rows give to the same person.
     pub(crate) fn group_of(&self, study: &StudyRecord, local: &Identifier) -> Result<Group> {
+        self.group_in(Filing::Current, study, local)
+    }
+
+    pub(super) fn group_in(&self, filing: Filing<'_>, study: &StudyRecord, local: &Identifier) -> Result<Group> {
         let mut group = Group::default();
         let (mut seen, mut open) = (BTreeSet::from([local.clone()]), VecDeque::from([local.clone()]));
         while let Some(identifier) = open.pop_front() {
-            let mut studies = self.studies_of(&identifier)?;
+            let mut studies = self.studies_in(filing, &identifier)?;
             // Studies with a patient ID like 9999 that no row vouches for each have an identifier of their own.
             if tessera_policy::is_placeholder_patient_id(identifier.reveal()) {
                 studies.retain(|study| self.resolve(study).is_ok_and(|resolved| resolved.local == identifier));
@@ -106,7 +111,7 @@ impl Identities {
             // Deleting a misfiled study in the PACS ends the conflict that it caused.
             studies.retain(|it| !declared::is_deleted(self.catalogue.view(), &it.description.study).unwrap_or(false));
             self.add_to_group(&mut group, &identifier, studies)?;
-            for (other, is_supported) in self.paired_with(&identifier)? {
+            for (other, is_supported) in self.paired_with(filing, &identifier)? {
                 if is_supported && seen.len() < IDENTIFIERS_MAX && seen.insert(other.clone()) {
                     open.push_back(other);
                 }
@@ -184,10 +189,18 @@ impl Identities {
 
     /// Whether a study is in doubt, or casts doubt on another.
     pub(crate) fn needs_review(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
-        let group = self.group_of(study, &resolution.local)?;
+        self.needs_review_among(&self.group_of(study, &resolution.local)?, study, resolution)
+    }
+
+    pub(super) fn needs_review_among(
+        &self,
+        group: &Group,
+        study: &StudyRecord,
+        resolution: &Resolution,
+    ) -> Result<bool> {
         Ok(may_be_borrowed(resolution)
             || !group.competing_numbers().is_empty()
-            || self.conflict_with(study, &group)?.is_some())
+            || self.conflict_with(study, group)?.is_some())
     }
 
     /// Marks a study for the operator's review, or removes its mark. Returns whether it needs review.

@@ -18,6 +18,7 @@ use tessera_policy::{Defect, EvidenceClass, Identifier};
 use tessera_storage::engine::Batch;
 
 use super::Identities;
+use super::refiling::Filing;
 use crate::clock::Clock;
 use crate::features::former::has_unwritten_denial;
 use crate::ledger::{ForeignRecord, Ledger};
@@ -119,7 +120,7 @@ impl Links {
         if identifier.defect() == Some(Defect::Placeholder) {
             return Ok(Vec::new());
         }
-        let mut related = self.identities.paired_with(identifier)?;
+        let mut related = self.identities.paired_with(Filing::Current, identifier)?;
         // A row for a patient without studies here may be about another hospital's patient ID, under which denials lie.
         for (local, _) in related.clone() {
             if let Some(unscoped) = self.identities.unscoped(&local)

@@ -17,6 +17,7 @@ mod links;
 mod local_patients;
 mod lost_conflicts;
 mod particulars;
+mod refiling;
 mod resolve;
 mod respelling;
 mod rows;
@@ -37,6 +38,7 @@ pub(crate) use links::{CONFIRMED, Unlinked};
 pub use particulars::Particulars;
 #[cfg(test)]
 pub(crate) use particulars::STATED_AGES;
+pub(crate) use refiling::{Refiling, RefilingOutcome};
 pub use resolve::Identities;
 pub(crate) use resolve::links_for;
 pub(crate) use rows::{CROSSWALK, Row, crosswalk_from};

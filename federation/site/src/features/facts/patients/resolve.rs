@@ -7,6 +7,7 @@ use tessera_policy::{Crosswalk, Demographics, Identifier, Resolution, StudyDate,
 
 use super::conflicts::{IDENTIFIERS_MAX, Statement};
 use super::issuers::Issuers;
+use super::refiling::Filing;
 use super::rows::{CROSSWALK, Rows, crosswalk_from};
 use crate::catalogue::{self, Catalogue, Description, LocalPatient, StudyRecord, summary};
 use crate::ledger::AccessChanges;
@@ -137,14 +138,20 @@ impl Identities {
 
     /// Whether a row links `local` to `other` and the images bear it out: some study agrees, or no identified patient
     /// has been examined yet.
-    pub(super) fn is_supported(&self, crosswalk: &Crosswalk, local: &Identifier, other: &Identifier) -> Result<bool> {
+    pub(super) fn is_supported(
+        &self,
+        filing: Filing<'_>,
+        crosswalk: &Crosswalk,
+        local: &Identifier,
+        other: &Identifier,
+    ) -> Result<bool> {
         let by_rows = crosswalk.links(local.clone(), &Demographics::default(), None);
         let is_stated = by_rows.linked.contains(other);
         // Only a study's date can show that a newborn's number is its own.
         if !is_stated && !by_rows.stopped.contains(&UnlinkedReason::Newborn) {
             return Ok(false);
         }
-        let mut studies = self.studies_of(local)?;
+        let mut studies = self.studies_in(filing, local)?;
         studies.retain(|study| !summary::demographics(&study.description).is_unidentified());
         for study in &studies {
             if self.resolve(study)?.linked.contains(other) {
@@ -155,14 +162,14 @@ impl Identities {
     }
 
     /// The identifiers that rows pair with `identifier`, and whether each pairing is supported.
-    pub(super) fn paired_with(&self, identifier: &Identifier) -> Result<Vec<(Identifier, bool)>> {
+    pub(super) fn paired_with(&self, filing: Filing<'_>, identifier: &Identifier) -> Result<Vec<(Identifier, bool)>> {
         let crosswalk = self.rows.crosswalk_around(identifier)?;
         let mut paired = Vec::new();
         for other in crosswalk.identifiers_of(identifier) {
-            paired.push((other.clone(), self.is_supported(&crosswalk, identifier, other)?));
+            paired.push((other.clone(), self.is_supported(filing, &crosswalk, identifier, other)?));
         }
         for local in crosswalk.locals_of(identifier) {
-            paired.push((local.clone(), self.is_supported(&crosswalk, local, identifier)?));
+            paired.push((local.clone(), self.is_supported(filing, &crosswalk, local, identifier)?));
         }
         Ok(paired)
     }
@@ -212,7 +219,10 @@ impl Identities {
 
     /// The identifiers in supported pairings with `identifier`.
     pub(crate) fn supported_pairs(&self, identifier: &Identifier) -> Result<impl Iterator<Item = Identifier> + use<>> {
-        Ok(self.paired_with(identifier)?.into_iter().filter_map(|(other, is_supported)| is_supported.then_some(other)))
+        Ok(self
+            .paired_with(Filing::Current, identifier)?
+            .into_iter()
+            .filter_map(|(other, is_supported)| is_supported.then_some(other)))
     }
 
     pub(crate) fn share_a_patient_id(&self, one: &Identifier, other: &Identifier) -> Result<bool> {

@@ -5,6 +5,7 @@ use tessera_policy::Identifier;
 
 use super::Links;
 use super::links::Unlinked;
+use super::refiling::Filing;
 use crate::Result;
 
 impl Links {
@@ -25,7 +26,7 @@ impl Links {
         for other in crosswalk.identifiers_of(local) {
             let is_disputed = !crosswalk.states(local, other) && other.defect().is_none();
             dropped.retain(|former| former != other);
-            match is_disputed || identities.is_supported(&crosswalk, local, other)? {
+            match is_disputed || identities.is_supported(Filing::Current, &crosswalk, local, other)? {
                 true => kept.push(other.clone()),
                 false => dropped.push(other.clone()),
             }

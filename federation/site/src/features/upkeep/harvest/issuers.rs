@@ -9,14 +9,14 @@ use std::sync::Arc;
 use futures::future;
 use serde::{Deserialize, Serialize};
 use tessera_clinical::Day;
-use tessera_policy::{Demographics, Identifier, Issuer};
+use tessera_policy::Issuer;
 use tessera_storage::engine::Batch;
 
 use super::{HarvestError, Harvests};
 use crate::catalogue::stated_issuers::{self, Progress, RULES_MAX, Rule, Stated};
-use crate::catalogue::{self, Description, Phase, StudyRecord, backlog, holds, summary};
+use crate::catalogue::{self, Description, Phase, StudyRecord, backlog, holds};
 use crate::features::audit::Action;
-use crate::features::patients::may_be_borrowed;
+use crate::features::patients::{Refiling, RefilingOutcome};
 use crate::retry::RETRY_PAUSE_MAX;
 use crate::store::journal::wire::Kind;
 use crate::store::tables;
@@ -93,18 +93,10 @@ pub struct IssuerEffect {
     pub changed: u64,
     pub linked: u64,
     pub unlinked: u64,
-    /// They contradict the crosswalk or another study of their new patient, and go to the identity review.
+    /// They go to the identity review: both sides of a contradiction, also a study that keeps its issuer.
     pub conflicts: u64,
     /// The node has more studies than were counted.
     pub is_partial: bool,
-}
-
-/// Adds up an effect.
-#[derive(Default)]
-struct Tally {
-    effect: IssuerEffect,
-    /// What the counted studies state about each new patient.
-    statements: BTreeMap<Identifier, Vec<Demographics>>,
 }
 
 /// One source's studies among the newest.
@@ -302,12 +294,12 @@ impl Harvests {
             }
             let is_mostly_unlinked = !undecided.is_empty() && self.is_mostly_unlinked(&studies);
             for stated in undecided {
-                let mut tally = Tally::default();
+                let mut refiling = Refiling::new(&stated, true);
                 if is_mostly_unlinked {
-                    self.count(&studies, &stated, true, &mut tally)?;
+                    self.identities.plan_refiling(&mut refiling, &studies)?;
                 }
                 // Another numbering has the same IDs for other people, which shows as conflicts.
-                let IssuerEffect { changed, linked, unlinked, conflicts, .. } = tally.effect;
+                let RefilingOutcome { changed, linked, unlinked, conflicts } = self.identities.outcome_of(&refiling)?;
                 let is_common = changed * RARE_ONE_IN > studies.len() as u64;
                 survey.insert(stated, is_common && linked > unlinked + conflicts);
             }
@@ -322,41 +314,20 @@ impl Harvests {
     }
 
     fn effect_at_site(&self, stated: &Stated, is_ignored: bool) -> Result<IssuerEffect> {
-        let mut tally = Tally::default();
+        let mut refiling = Refiling::new(stated, is_ignored);
         let mut after = String::new();
+        let mut is_partial = true;
         for _ in 0..PREVIEWED_MAX / PAGE {
             let mut page = catalogue::studies_after(self.catalogue.view(), &after, PAGE)?;
-            self.count(&page, stated, is_ignored, &mut tally)?;
-            match page.pop() {
-                Some(last) => after = last.description.study,
-                None => return Ok(tally.effect),
-            }
-        }
-        Ok(IssuerEffect { is_partial: true, ..tally.effect })
-    }
-
-    fn count(&self, studies: &[StudyRecord], stated: &Stated, is_ignored: bool, tally: &mut Tally) -> Result<()> {
-        for study in studies {
-            let Some(refiled) = stated_issuers::refiled(self.catalogue.view(), study, stated, is_ignored)? else {
-                continue;
+            self.identities.plan_refiling(&mut refiling, &page)?;
+            let Some(last) = page.pop() else {
+                is_partial = false;
+                break;
             };
-            let before = self.identities.resolve(study)?;
-            let after = self.identities.resolve(&refiled)?;
-            let said = summary::demographics(&refiled.description);
-            let counted = tally.statements.entry(after.local.clone()).or_default();
-            let is_conflict = may_be_borrowed(&after)
-                || counted.iter().any(|other| !said.conflicts(other).is_empty())
-                || self.identities.needs_review(&refiled, &after)?;
-            if !counted.contains(&said) {
-                counted.push(said);
-            }
-            let effect = &mut tally.effect;
-            effect.changed += 1;
-            effect.conflicts += u64::from(is_conflict);
-            effect.linked += u64::from(!is_conflict && before.linked.is_empty() && !after.linked.is_empty());
-            effect.unlinked += u64::from(!before.linked.is_empty() && after.linked.is_empty());
+            after = last.description.study;
         }
-        Ok(())
+        let RefilingOutcome { changed, linked, unlinked, conflicts } = self.identities.outcome_of(&refiling)?;
+        Ok(IssuerEffect { changed, linked, unlinked, conflicts, is_partial })
     }
 
     /// Applies the decisions to the catalogued studies, and continues after a restart.
