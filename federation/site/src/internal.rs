@@ -20,6 +20,7 @@ pub use crate::features::consultation::study_findings::StudyFinding;
 use crate::features::consultation::wire::{Entry, Text};
 use crate::features::consultation::{Case, IssuedReport};
 pub use crate::features::doubts::{Enquiry, doubt_lines, is_footnote, is_only_remote_doubt};
+pub use crate::features::emergencies::distinct_emergencies;
 pub use crate::features::export_refusals::{ExportRefusals, Refusal};
 use crate::features::film::Desk;
 pub use crate::features::film::accesses::{AccessLog, LoggedAccess, read_accesses, unconfirmed_hospitals};

@@ -146,6 +146,25 @@ fn siblings_each_review_an_emergency() {
 }
 
 #[test]
+fn the_operator_sees_an_emergency_between_siblings_once_with_the_side_to_review() {
+    let world = county();
+    let service = &world[A].access.break_glass;
+    let request =
+        OpenCase {
+            patient: patient(1).reveal_command_form(), holder: site_id("township"), reason: "车祸昏迷".into()
+        };
+    let doctor = doctor_at(&world, "hospital-a");
+    let id = ok(service.open(&doctor, request, async { Ok(Confirmation::SecondFactor) })).id().to_string();
+    let operator = world[A].caller();
+    let waiting_sides = || Vec::from_iter(ok(service.queue(&operator, false)).iter().map(|case| case.is_incoming));
+    for is_incoming in [false, true] {
+        assert_eq!(waiting_sides(), [is_incoming]);
+        assert_eq!(ok(service.review(&operator, &id, true, "")).is_incoming, is_incoming);
+    }
+    assert!(waiting_sides().is_empty());
+}
+
+#[test]
 fn a_site_changes_only_its_own_patients_and_contracts() {
     let world = county();
     let (node, desk, other) = (&world[A], doctor_at(&world, "township"), Some("identity.other_site"));

@@ -14,7 +14,7 @@ use tessera_policy::{Decision, Purpose, Role};
 use tessera_site::features::disclosure::SupposedUser;
 use tessera_site::features::governance::{DocumentError, Standing, short_id};
 use tessera_site::features::policy::{Change, PolicyDocument};
-use tessera_site::internal::{DocumentKind, Edit, Revision, Revisions};
+use tessera_site::internal::{DocumentKind, Edit, Revision, Revisions, distinct_emergencies};
 use tessera_site::text::Message;
 use tessera_site::{in_english, message};
 
@@ -272,7 +272,8 @@ impl Operations {
         let faults = base.config.sites.iter().filter_map(|site| base.policy.in_force(&site.id).err());
         let mut warnings: Vec<Message> = faults.map(|error| message!("{error}; see `tessera policy list`")).collect();
         warnings.dedup();
-        let (cases, now) = (base.cases.unreviewed()?, base.clock.now());
+        let cases = distinct_emergencies(base.cases.unreviewed()?);
+        let now = base.clock.now();
         let overdue = cases.iter().filter(|case| case.is_overdue(now)).count();
         warnings.extend((!cases.is_empty()).then(|| {
             message!(

@@ -1,5 +1,6 @@
 //! The break-glass cases of this node's sites, as requester and as holder. They are never deleted.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use serde::{Deserialize, Serialize};
@@ -149,6 +150,17 @@ impl Case {
     }
 }
 
+/// One record of each case. Of both parties' it is the requester's, which is reviewed first.
+pub fn distinct_emergencies(records: Vec<Case>) -> Vec<Case> {
+    let mut cases = BTreeMap::new();
+    for record in records {
+        if !record.is_incoming || !cases.contains_key(&record.id()) {
+            cases.insert(record.id(), record);
+        }
+    }
+    cases.into_values().collect()
+}
+
 pub struct Cases {
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) store: Arc<Store>,
@@ -225,13 +237,17 @@ impl Cases {
         self.store.submit(batch).map(|_| ended.len())
     }
 
+    /// Each party's record, so a case between two sites of this node can appear twice.
     pub fn unreviewed(&self) -> Result<Vec<Case>> {
         UNREVIEWED_CASES.all(&self.store)
     }
 
     pub(crate) fn page(&self, caller: &crate::Caller, with_reviewed: bool, paging: Paging) -> Result<Page<Case>> {
-        let waiting =
-            self.unreviewed()?.into_iter().map(|it| (Cursor::of(it.opened.0, &(it.id(), it.is_incoming)), it));
+        let mut visible = self.unreviewed()?;
+        visible.retain(|case| caller.may_see(case.own_site().as_str()));
+        let waiting = distinct_emergencies(visible)
+            .into_iter()
+            .map(|case| (Cursor::of(case.opened.0, &(case.id(), case.is_incoming)), case));
         let reviewed =
             with_reviewed.then(|| REVIEWED_CASES.ordered(&self.store, &NEWEST, vec![Vec::new()], paging.after));
         let all = Cursor::sorted(waiting).chain(reviewed.transpose()?.into_iter().flatten());
