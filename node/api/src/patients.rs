@@ -82,6 +82,7 @@ pub struct LocalPatient {
     pub sex: String,
     /// YYYYMMDD.
     pub birth_date: String,
+    /// Empty, like the name, for a patient whom only the crosswalk has, and whose ID other issuers have too.
     pub last_study_date: String,
 }
 

@@ -1,7 +1,9 @@
 //! The right patient: what joins records and what does not, tried between two real hospitals.
 
 use serde_json::{Value, json};
-use tessera_tests::{A, ALLIANCE, B, Federation, Node, Outcome, Role, Scratch, Seat, cases, objects, run_cases, warns};
+use tessera_tests::{
+    A, ALLIANCE, B, Client, Federation, Node, Outcome, Role, Scratch, Seat, cases, objects, run_cases, warns,
+};
 
 /// Generated resident numbers of two women, born on 1 January 1980 and on 2 February 1988.
 pub const FIRST: &str = "000000198001010021";
@@ -190,6 +192,20 @@ fn a_devices_issuer_is_local_to_its_site_unless_it_is_configured_as_shared() {
     assert_eq!(pair.studies(B, "hospital:EMPI/1047"), ["2.25.5", "2.25.6"]);
     assert!(pair.at(A).history("hospital:DCM4CHEE/1047").iter().all(|study| study["objects"] == 2));
     pair.at(A).run(&["history", "--id", "1047"]).exits_with(1).says("several issuers");
+
+    // Only the crosswalk has this ID under the hospital's own issuer.
+    pair.send(A, &[with(image("2.25.7", "2058", TWO), "IssuerOfPatientID", "DCM4CHEE.0987AE42.7B49E962")]);
+    pair.load(A, &format!("SITEA,2058,resident,{SECOND}\n")).success();
+    let doctor = Client::new_user(pair.at(A), "doctor", &["--role", "physician"]);
+    let look_up = |patient: &Value| doctor.post("/api/v1/patients/history", &json!({"patient": patient}));
+    assert_eq!(look_up(&json!("2058")).code(), "identity.ambiguous_patient_id");
+    let choices = doctor.post("/api/v1/patients/search", &json!({"name": "2058"})).json();
+    let [registered, examined] = choices["items"].as_array().expect("a list").as_slice() else { panic!("{choices}") };
+    assert_eq!((&registered["patient"], &registered["name"]), (&json!("hospital:SITEA/2058"), &json!("")));
+    assert_ne!(examined["name"], "");
+    assert_eq!(look_up(&examined["patient"]).json()["studies"][0]["study_uid"], "2.25.7");
+    let hints = look_up(&registered["patient"]).json()["coded_hints"].to_string();
+    assert!(hints.contains("2058") && !hints.contains("DCM4CHEE"), "{hints}");
 
     pair.load(A, &format!("DCM4CHEE,1047,resident,{FIRST}\n")).success();
     assert_eq!(pair.studies(B, FIRST), ["2.25.1"]);

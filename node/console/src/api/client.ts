@@ -23,6 +23,9 @@ export class ApiError extends Error {
 export const problemOf = (error: unknown): Schema['Problem'] =>
   error instanceof ApiError ? error.problem : { code: 'console.unexpected', message: String(error) };
 
+/** The typed patient ID exists under several issuers. */
+export const isAmbiguousPatient = (error: unknown) => !!error && problemOf(error).code === 'identity.ambiguous_patient_id';
+
 let csrfToken = '';
 
 export function setCsrfToken(token: string) {

@@ -2,7 +2,7 @@
 import type { UseQueryResult } from '@tanstack/react-query';
 import { Alert, type AlertProps, Button, Spin } from 'antd';
 import type { ReactNode } from 'react';
-import { problemOf } from '../api/client';
+import { isAmbiguousPatient, problemOf } from '../api/client';
 import { useText } from '../i18n';
 import { hasEnglish } from '../i18n/decode';
 import type { Message } from '../i18n/message';
@@ -36,7 +36,8 @@ export function Explanation({ error }: { error: unknown }) {
   // The browser's own messages are not the server's, and have no translation.
   const particulars = code.startsWith('console.') ? message : say(coded ?? message);
   if (COMPLETE.test(code) || text.includes(particulars)) return <div><Readable text={text} /></div>;
-  const isTranslated = language === 'zh' && particulars !== message && !hasEnglish(particulars);
+  // A list of issuers is a diagnostic in any language.
+  const isTranslated = language === 'zh' && !isAmbiguousPatient(error) && particulars !== message && !hasEnglish(particulars);
   return (
     <div>
       <span>{text}</span>

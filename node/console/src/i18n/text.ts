@@ -171,6 +171,8 @@ export const TEXT = {
   patients: ['Patient imaging', '影像调阅'],
   searchPatient: ['Resident ID, patient ID or name', '身份证号、患者号或姓名'],
   patientId: ['Resident ID or patient ID', '身份证号或患者号'],
+  choosePatient: ['Several records have this patient ID. Check the name, sex and birth date, and choose one.', '该患者号下有多份记录，请核对姓名、性别和出生日期后选择。'],
+  registeredPatient: ["This hospital's registered patient (includes other hospitals' studies)", '本院登记的患者（可查外院检查）'],
   searchHelp: [
     "An ID finds studies at all hospitals. A name finds this hospital's patients. For a passport, enter passport:COUNTRY/NUMBER.",
     '输入证件号或患者号可查询各医院的检查；按姓名仅查询本院患者。护照请输入 passport:国家代码/号码。',

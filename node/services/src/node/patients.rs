@@ -36,7 +36,12 @@ impl PatientApi for Context {
     async fn search_patients(&self, paging: Paging, search: NameSearch) -> Result<Page<LocalPatient>> {
         let pattern = name_pattern(&search.name)?;
         if let Some(patient_id) = as_patient_id(&search.name) {
-            let (patients, is_truncated) = self.patients_with("PatientID", patient_id).await?;
+            let (mut patients, is_truncated) = self.patients_with("PatientID", patient_id).await?;
+            if let Some(registered) = self.registered_choice(patient_id)?
+                && patients.iter().all(|listed| listed.patient != registered.patient)
+            {
+                patients.insert(0, registered);
+            }
             if !patients.is_empty() {
                 return Ok(paging.page(patients, is_truncated));
             }
@@ -57,6 +62,22 @@ impl PatientApi for Context {
 }
 
 impl Context {
+    /// The hospital's own patient with an ID that other issuers have too. Other hospitals' studies are linked to that
+    /// patient, who may have none here. It has no name, because only a lookup may show what the crosswalk says.
+    fn registered_choice(&self, patient_id: &str) -> Result<Option<LocalPatient>> {
+        let meant = self.operations.patients_meant(patient_id)?;
+        let own = self.site().identity.input.local_patient(&self.caller.site, "", patient_id).ok();
+        let Some(own) = own.filter(|own| meant.len() > 1 && meant.contains(own)) else { return Ok(None) };
+        Ok(Some(LocalPatient {
+            patient: own.reveal_command_form(),
+            patient_id: own.reveal().to_owned(),
+            name: String::new(),
+            sex: String::new(),
+            birth_date: String::new(),
+            last_study_date: String::new(),
+        }))
+    }
+
     /// This site's patients whose studies have an attribute's value, and whether there may be more.
     async fn patients_with(&self, attribute: &str, value: &str) -> Result<(Vec<LocalPatient>, bool)> {
         let mut query = Query::default();

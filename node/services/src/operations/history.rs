@@ -9,17 +9,17 @@ use tessera_api::history::{
 use tessera_api::recognition::StudyAssessment;
 use tessera_base::time::rfc3339;
 use tessera_consensus::{SiteId, UnixMillis};
-use tessera_policy::Demographics;
+use tessera_policy::{Demographics, Identifier};
 use tessera_site::catalogue::{image_count, published_image_count};
 use tessera_site::features::audit::{Action, AuditGap, Concerning};
 use tessera_site::features::completeness::{self, IncompleteSite};
 use tessera_site::features::history::{
     ChainCheck, Gap, HistoryEntry, IDENTIFIERS_MAX, Lookup, Occasion, PatientHistory,
 };
-use tessera_site::features::identity::Hint;
+use tessera_site::features::identity::{Hint, IdentityError};
 use tessera_site::internal::{Enquiry, doubt_lines, made_elsewhere};
-use tessera_site::message;
 use tessera_site::text::{Coded, English, Message};
+use tessera_site::{SiteError, message};
 
 use super::catalogue::{ItemNames, outside_item};
 use super::patient_details::{compared, details_shown, stated_in};
@@ -137,6 +137,35 @@ impl Operations {
         Ok(HistoryDone { stamp: Some(stamp), ..self.history_shown(history, incomplete, doubts)? })
     }
 
+    /// The patients whom a typed ID can mean: several if it exists under several issuers, and none if it is no ID.
+    pub(crate) fn patients_meant(&self, typed: &str) -> Result<Vec<Identifier>> {
+        self.answer(match self.site.identity.input.parse(&self.patient(typed)) {
+            Ok(patient) => Ok(vec![patient]),
+            Err(SiteError::Identity(IdentityError::AmbiguousPatientId(patients))) => Ok(patients),
+            Err(SiteError::Input(_)) => Ok(Vec::new()),
+            Err(error) => Err(error),
+        })
+    }
+
+    /// A signed-in user is told a patient ID without its issuer, if a search for that offers the patient.
+    fn hints_shown(&self, hints: &[Hint]) -> Result<Vec<Message>> {
+        let mut lines = Vec::new();
+        for hint in hints {
+            let line = match hint {
+                Hint::Similar(other)
+                    if self.caller().is_confined && self.patients_meant(other.reveal())?.contains(other) =>
+                {
+                    message!("other records have the patient ID {}; search for it and check the name", other.reveal())
+                }
+                _ => hint_text(hint),
+            };
+            if !lines.contains(&line) {
+                lines.push(line);
+            }
+        }
+        Ok(lines)
+    }
+
     pub(super) fn history_shown(
         &self,
         history: PatientHistory,
@@ -166,7 +195,7 @@ impl Operations {
         let (items, decisions) = (self.item_names(), history.decisions.into_iter());
         let coded_missing: Vec<_> =
             notice.into_iter().chain(history.gaps.iter().map(|gap| self.gap_text(gap))).chain(about_sites).collect();
-        let coded_hints: Vec<_> = history.hints.iter().map(hint_text).collect();
+        let coded_hints = self.hints_shown(&history.hints)?;
         let (requester, has_encounters) = (self.caller().site, history.has_encounter_access);
         Ok(HistoryDone {
             decisions: decisions.map(|decision| self.decision_shown(decision, &items)).collect(),

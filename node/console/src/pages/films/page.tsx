@@ -3,14 +3,14 @@ import { useQuery } from '@tanstack/react-query';
 import { Button, Tabs } from 'antd';
 import { type ReactNode, useState } from 'react';
 import { useAbilities } from '../../abilities';
-import { api, call, type Schema } from '../../api/client';
+import { api, call, isAmbiguousPatient, type Schema } from '../../api/client';
 import { ClassificationTags, isConcealed } from '../../components/classification';
 import { Loaded } from '../../components/feedback';
 import { newSearch, type Search, SearchBox } from '../../components/search_box';
 import { DataTable } from '../../components/table';
 import { formatDate, formatModalities, formatName } from '../../format';
 import { useText } from '../../i18n';
-import { isId, NameMatches } from '../patients/search';
+import { isId, NameMatches, PatientChoices } from '../patients/search';
 import { Credentials } from './credentials';
 import { FilmDialog } from './film_dialog';
 import { PortalNote } from './links';
@@ -26,21 +26,27 @@ export function Films(): ReactNode {
   const { t } = useText();
   const [search, setSearch] = useState<Search>();
   const isDesk = useAbilities().may('desk');
+  const pick = (patient: string) => setSearch(newSearch(patient));
   return (
     <>
       <PortalNote />
       <SearchBox label="searchPatient" onSearch={setSearch} />
       {!search ? <p className="muted">{t('filmsHelp')}</p>
-        : isId(search.text) ? <PatientLinks key={search.id} search={search} />
-        : <NameMatches search={search} onPick={patient => setSearch(newSearch(patient))} />}
+        : isId(search.text) ? <PatientLinks key={search.id} search={search} onPick={pick} />
+        : <NameMatches search={search} onPick={pick} />}
       {!search && isDesk && <UnsentFilms />}
     </>
   );
 }
 
-function PatientLinks({ search }: { search: Search }): ReactNode {
+interface PatientProps {
+  search: Search;
+  onPick: (patient: string) => void;
+}
+
+function PatientLinks({ search, onPick }: PatientProps): ReactNode {
   const { t } = useText();
-  const studies = <OwnStudies search={search} />;
+  const studies = <OwnStudies search={search} onPick={onPick} />;
   if (!useAbilities().may('desk')) return studies;
   const tabs = [
     { key: 'studies', label: t('ownStudies'), children: studies },
@@ -51,10 +57,11 @@ function PatientLinks({ search }: { search: Search }): ReactNode {
   return <Tabs items={tabs} />;
 }
 
-function OwnStudies({ search }: { search: Search }): ReactNode {
+function OwnStudies({ search, onPick }: PatientProps): ReactNode {
   const { t } = useText();
   const [chosen, setChosen] = useState<Study>();
   const query = useQuery({ queryKey: ['history', search], queryFn: () => call(api.POST('/patients/history', { body: { patient: search.text } })) });
+  if (isAmbiguousPatient(query.error)) return <PatientChoices search={search} onPick={onPick} />;
   return (
     <Loaded query={query}>
       {({ studies }) => (

@@ -1,9 +1,9 @@
 // One patient's page: who it is, the most relevant report, the decisions to take, and all studies.
 import { useQuery, useQueryClient, type UseQueryResult } from '@tanstack/react-query';
 import { Card, Spin } from 'antd';
-import { useEffect, useId, useState } from 'react';
+import { type ReactNode, useEffect, useId, useState } from 'react';
 import { useAbilities } from '../../abilities';
-import { api, call, problemOf, type Schema } from '../../api/client';
+import { api, call, isAmbiguousPatient, problemOf, type Schema } from '../../api/client';
 import { DEFAULT_TERMS } from '../../components/consent_fields';
 import { Footnotes } from '../../components/doubts';
 import { Failure, Notice } from '../../components/feedback';
@@ -45,6 +45,8 @@ interface Props {
   study?: Study;
   /** The HIS has opened the page, so it offers only viewing and deciding. */
   isLaunch?: boolean;
+  /** Replaces the page if several patients have the ID. */
+  choices?: ReactNode;
 }
 
 /** Nothing of one patient's page is kept for the next. */
@@ -87,6 +89,7 @@ function CareProvider(props: Props) {
     refreshHistory: () => query.refetch({ throwOnError: true }),
   };
   usePreloadedViewer();
+  if (props.choices && isAmbiguousPatient(query.error)) return props.choices;
   return (
     <CareContext value={care}>
       <Workbench {...props} query={query} moved={moved} isRevised={!!changes?.revised.length} isPartlyWatched={!!changes?.partial} onEncounterClosed={() => client.resetQueries({ queryKey })} />

@@ -3,6 +3,7 @@ import { Button } from 'antd';
 import { useRef, useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, call } from '../../api/client';
+import { Notice } from '../../components/feedback';
 import { newSearch, type Search, SearchBox } from '../../components/search_box';
 import { PagedTable, usePages } from '../../components/table';
 import { formatDate, formatName } from '../../format';
@@ -40,7 +41,9 @@ export function Patients() {
         <SearchBox key={picks} label="searchPatient" onSearch={setSearch} onType={text => (entered.current = text)} />
         {mayBreakGlass && <Button size="large" onClick={() => breakGlass(entered.current)}>{t('breakGlass')}</Button>}
       </div>
-      {search && (isId(search.text) ? <PatientPage key={search.id} patient={search.text} /> : <NameMatches search={search} onPick={pick} />)}
+      {search && (isId(search.text)
+        ? <PatientPage key={search.id} patient={search.text} choices={<PatientChoices search={search} onPick={pick} />} />
+        : <NameMatches search={search} onPick={pick} />)}
       {!(search && isId(search.text)) && <p className="muted">{t('searchHelp')}</p>}
       {!search && may('decisions') && <TodaysPatients onPick={pick} />}
       {mayBreakGlass && <OwnCases isFolded={!!search} onShow={recorded => setEmergency({ recorded })} />}
@@ -49,7 +52,23 @@ export function Patients() {
   );
 }
 
-export function NameMatches({ search, onPick }: { search: Search; onPick: (patient: string, person: Person) => void }) {
+interface MatchesProps {
+  search: Search;
+  onPick: (patient: string, person: Person) => void;
+}
+
+/** The patients with an ID that exists under several issuers. */
+export function PatientChoices(props: MatchesProps) {
+  const { t } = useText();
+  return (
+    <>
+      <Notice type="info" title={t('choosePatient')} />
+      <NameMatches {...props} />
+    </>
+  );
+}
+
+export function NameMatches({ search, onPick }: MatchesProps) {
   const { t, term } = useText();
   const body = { name: search.text };
   const pages = usePages(['names', search], params => call(api.POST('/patients/search', { params, body })));
@@ -58,7 +77,7 @@ export function NameMatches({ search, onPick }: { search: Search; onPick: (patie
       pages={pages}
       columns={[
         ['patientName', row => (
-          <Button type="link" size="small" onClick={() => onPick(row.patient, row)}>{formatName(row.name) || t('select')}</Button>
+          <Button type="link" size="small" onClick={() => onPick(row.patient, row)}>{formatName(row.name) || t(row.last_study_date ? 'select' : 'registeredPatient')}</Button>
         )],
         ['sex', row => term('sex', row.sex)],
         ['birthDate', row => formatDate(row.birth_date)],

@@ -2,7 +2,7 @@
 import { useMutation, useQuery } from '@tanstack/react-query';
 import { Button, Card, Input, Radio } from 'antd';
 import { useEffect, useRef, useState } from 'react';
-import { api, call, type Schema } from '../../api/client';
+import { api, call, isAmbiguousPatient, type Schema } from '../../api/client';
 import { Failure, Loaded, Notice, Said } from '../../components/feedback';
 import { readBase64 } from '../../components/file_picker';
 import { newSearch, type Search, SearchBox } from '../../components/search_box';
@@ -10,7 +10,7 @@ import { DataTable, PAGINATION } from '../../components/table';
 import { formatDate, formatTime } from '../../format';
 import { useText } from '../../i18n';
 import { plainId, usePersonText } from '../patients/person';
-import { isId, NameMatches } from '../patients/search';
+import { isId, NameMatches, PatientChoices } from '../patients/search';
 import { FiledCaptures } from './filed_captures';
 
 const KINDS = ['photograph', 'ultrasound', 'endoscopy', 'film', 'request-form', 'laboratory-result', 'report'] as const;
@@ -32,19 +32,21 @@ let chosenFiles = 0;
 export function Captures({ only }: { only?: Source }) {
   const { t } = useText();
   const [search, setSearch] = useState<Search>();
+  const pick = (patient: string) => setSearch(newSearch(patient));
   return (
     <>
       <SearchBox label="searchPatient" onSearch={setSearch} />
       {!search ? <><p className="muted">{t(only ? 'captureFindPatient' : 'capturesHelp')}</p>{!only && <Waiting />}</>
-        : isId(search.text) ? <ForPatient key={search.id} search={search} only={only} />
-        : <NameMatches search={search} onPick={patient => setSearch(newSearch(patient))} />}
+        : isId(search.text) ? <ForPatient key={search.id} search={search} only={only} onPick={pick} />
+        : <NameMatches search={search} onPick={pick} />}
     </>
   );
 }
 
-function ForPatient({ search, only }: { search: Search; only?: Source }) {
+function ForPatient({ search, only, onPick }: { search: Search; only?: Source; onPick: (patient: string) => void }) {
   const { t } = useText();
   const query = useQuery({ queryKey: ['capture-targets', search], queryFn: () => call(api.POST('/captures/targets', { body: { patient: search.text } })) });
+  if (isAmbiguousPatient(query.error)) return <PatientChoices search={search} onPick={onPick} />;
   return <Loaded query={query}>{found => (found.person.name ? <Filing patient={search.text} only={only} onChange={() => void query.refetch()} {...found} /> : <Notice type="warning" title={t('captureNoPatient')} />)}</Loaded>;
 }
 
