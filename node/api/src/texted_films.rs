@@ -29,6 +29,10 @@ operations! {
         #[http(Get "/unsent-films", Desk)]
         async fn unsent_films() -> Vec<UnsentFilm>;
 
+        /// List why a study's film needs care before it is issued by hand. The answer has no clinical content.
+        #[http(Get "/film-cautions?study", Films)]
+        async fn film_cautions(study: String) -> Vec<UnsentFilmReason>;
+
         /// Send a trial of the text message with a film's link.
         #[http(Post "/setup/film-sms-trials", Administration)]
         async fn try_film_sms(body: SmsTrial) -> ();
@@ -39,7 +43,7 @@ states! {
     /// Why a film was left to the desk.
     UnsentFilmReason from tessera_site::internal::DeskReason {
         Corrected, IdentityInDoubt, SubscriptionClosed, Sensitive, Minor, UnknownAge, CriticalFinding, Late, Restored,
-        NotSent,
+        NotSent, ReportInPacs,
     }
 }
 

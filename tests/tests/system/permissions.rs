@@ -116,7 +116,7 @@ const API: &[(&str, &str)] = &[
         "radiologist technologist registrar token",
         "GET /portal, GET /films, POST /films, POST /films/{id}/revoke, POST /films/{id}/unlock, POST /films/{id}/reissue, \
          POST /films/{id}/printout, POST /film-subscriptions, POST /film-subscriptions/search, \
-         POST /film-subscriptions/{id}/withdrawal",
+         POST /film-subscriptions/{id}/withdrawal, GET /film-cautions",
     ),
     (
         "registrar",

@@ -77,6 +77,13 @@ pub struct Entry {
     pub arrived: u32,
 }
 
+impl Entry {
+    /// Whether the harvest has yet to catch up with the PACS's last listing, as after a failed retrieval.
+    pub(crate) fn is_unsettled(&self) -> bool {
+        self.fingerprint == [0; 16]
+    }
+}
+
 /// A PACS's studies in each [`State`].
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct Counts([u64; 6]);

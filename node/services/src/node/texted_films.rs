@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tessera_api::Result;
 use tessera_api::internal::{
     FilmSubscription, FilmSubscriptions, IssuedFilmSubscription, NewFilmSubscription, TextedFilmApi, UnsentFilm,
+    UnsentFilmReason,
 };
 use tessera_api::patient_request::PatientRequest;
 use tessera_api::setup::SmsTrial;
@@ -67,6 +68,11 @@ impl TextedFilmApi for Context {
     async fn unsent_films(&self) -> Result<Vec<UnsentFilm>> {
         let left = self.operations.answer(self.texted_films().left_to_desk(&self.caller).await)?;
         Ok(left.into_iter().map(unsent_film).collect())
+    }
+
+    async fn film_cautions(&self, study: String) -> Result<Vec<UnsentFilmReason>> {
+        let reasons = self.operations.answer(self.texted_films().cautions(&self.caller, &study).await)?;
+        Ok(reasons.into_iter().map(UnsentFilmReason::from).collect())
     }
 
     async fn try_film_sms(&self, body: SmsTrial) -> Result<()> {

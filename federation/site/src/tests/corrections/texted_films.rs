@@ -138,6 +138,10 @@ impl Hospital {
         error_code(ready(self.portal.sign_in(LinkKind::Film, token, code, "192.0.2.1")))
     }
 
+    fn cautions(&self, study: &str) -> Vec<DeskReason> {
+        ok(self.desk.texted.cautions(&self.scene[A].caller(), study))
+    }
+
     fn left(&self) -> Vec<DeskReason> {
         let rows = ok(self.desk.texted.left_to_desk(&self.scene[A].caller()));
         rows.into_iter().map(|row| row.reason).collect()
@@ -210,6 +214,9 @@ fn check_unsent(table: &[Unsent]) {
         happen(&hospital);
         assert!(hospital.received().is_empty(), "row {row}");
         assert_eq!(hospital.left(), Vec::from_iter(expected), "row {row}");
+        if let Some(reason) = expected.filter(|reason| *reason != DeskReason::Late) {
+            assert!(hospital.cautions(NEW).contains(&reason), "row {row}");
+        }
     }
 }
 
@@ -267,7 +274,33 @@ fn what_needs_judgement_is_left_to_the_desk_with_its_reason() {
             |hospital| store_reported(&hospital.scene, Description { study_date: String::new(), ..todays(NEW) }),
             Some(DeskReason::Late),
         ),
+        (
+            |hospital| {
+                let scene = &hospital.scene;
+                let mut listed = listing("X");
+                let description =
+                    Description { series: format!("{NEW}.2"), modality: "SR".into(), ..listed.description.clone() };
+                listed.series.push(SeriesRecord { description, objects: 1 });
+                scene[A].base.catalogue.declare("PACS", "hospital-a", &listed, scene.now().0).unwrap();
+                scene.executor.advance(MINUTE_MS);
+                assert!(hospital.left().is_empty(), "the harvest has time to retrieve it");
+            },
+            Some(DeskReason::ReportInPacs),
+        ),
     ]);
+}
+
+#[test]
+fn the_desk_sees_every_present_caution_also_without_a_subscription() {
+    let hospital = Hospital::of(Scene::linked());
+    hospital.report(NEW);
+    assert!(hospital.cautions(NEW).is_empty());
+
+    let author = hospital.scene.account(A, "technologist", Role::Technologist, None);
+    let finding = NewFinding { study: NEW.into(), text: "气胸".into(), ..NewFinding::default() };
+    ok(hospital.scene[A].exchange.consultations.findings.raise(&author, &finding));
+    hospital.scene.mark(NEW);
+    assert_eq!(hospital.cautions(NEW), [DeskReason::Sensitive, DeskReason::CriticalFinding]);
 }
 
 #[test]

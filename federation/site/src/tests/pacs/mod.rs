@@ -4,6 +4,7 @@ mod backlog;
 mod cached;
 pub(super) mod cloud;
 mod fake;
+mod films;
 mod issuers;
 mod ownership;
 mod paging;

@@ -3,6 +3,7 @@ import { useQuery } from '@tanstack/react-query';
 import { Input } from 'antd';
 import { type ReactNode, useState } from 'react';
 import { api, call, problemOf, type Schema } from '../../api/client';
+import { Loaded, Notice } from '../../components/feedback';
 import { ActionForm, Dialog, Field } from '../../components/form';
 import { NumberInput } from '../../components/number_input';
 import { useText } from '../../i18n';
@@ -15,12 +16,22 @@ interface Props {
   onClose: () => void;
 }
 
+function Cautions({ reasons }: { reasons: Schema['UnsentFilmReason'][] }): ReactNode {
+  const { t, term } = useText();
+  if (!reasons.length) return null;
+  const type = reasons.includes('critical-finding') ? 'error' : 'warning';
+  return <Notice type={type} title={t('filmCautions')} lines={reasons.map(reason => term('filmCaution', reason))} />;
+}
+
 export function FilmDialog({ study, title, onClose }: Props): ReactNode {
   const { t } = useText();
   const portal = usePortal().data;
   const [issued, setIssued] = useState<Schema['IssuedLink']>();
   const [isSensitive, setSensitive] = useState(false);
   const query = useQuery({ queryKey: ['films', study], queryFn: () => call(api.GET('/films', { params: { query: { study } } })) });
+  // Not kept between openings, because a finding may have been raised meanwhile.
+  const cautions = useQuery({ queryKey: ['film-cautions', study], queryFn: () => call(api.GET('/film-cautions', { params: { query: { study } } })), gcTime: 0 });
+  const canIssue = portal?.enabled && cautions.data !== undefined;
 
   async function issue({ days, sensitive_reason }: Schema['NewFilm']): Promise<void> {
     try {
@@ -37,13 +48,14 @@ export function FilmDialog({ study, title, onClose }: Props): ReactNode {
       {issued ? <Sheet issued={issued} onDone={() => setIssued(undefined)} /> : (
         <div className="stack">
           <PortalNote />
-          {portal?.enabled && (
+          {portal?.enabled && <Loaded query={cautions}>{reasons => <Cautions reasons={reasons} />}</Loaded>}
+          {canIssue && (
             <ActionForm submit="issueFilm" action={issue} initial={{ days: portal.film_days }}>
               <Field name="days" label="days" required><NumberInput min={1} max={portal.film_days} precision={0} /></Field>
               {isSensitive && <Field name="sensitive_reason" label="filmSensitive" extra={t('filmSensitiveHelp')} required><Input autoFocus /></Field>}
             </ActionForm>
           )}
-          {query.data?.length !== 0 && <LinkTable query={query} onReissued={portal?.enabled ? setIssued : undefined} />}
+          {query.data?.length !== 0 && <LinkTable query={query} onReissued={canIssue ? setIssued : undefined} />}
         </div>
       )}
     </Dialog>

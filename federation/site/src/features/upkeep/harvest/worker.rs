@@ -14,6 +14,7 @@ use super::reader::{Answered, Reader};
 use super::session::Session;
 use super::{HarvestError, Harvests};
 use crate::catalogue::declared::{self, Entry, Lane, Listing, Presence, State};
+use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::ownership::{self, Ownership};
 use crate::catalogue::{STUDY_OBJECTS_MAX, StudyRecord, holds, outside, patient_of, sources, study, summary};
 use crate::features::pacs::Settings;
@@ -226,6 +227,10 @@ impl Harvests {
             }
             return Ok(());
         }
+        // A device that sends to both may have been faster than the poll.
+        if entry.is_none() && self.is_new(&listing.description, has_polled)? {
+            catalogue.mark_new(uid)?;
+        }
         let stays = match entry.as_ref().filter(|it| it.device != *device) {
             // A removed PACS's study is taken over only if nothing of it would be lost, changed or reopened.
             Some(entry) if self.is_removed(&entry.device) => {
@@ -257,6 +262,8 @@ impl Harvests {
         if !study.is_declared() && self.add_objects(pacs, settings, &study, entry.as_ref(), &current).await? {
             catalogue.declare(device, &settings.site, &current, self.now_ms())?;
         }
+        // A failed retrieval changes no record, but a patient may be waiting for the report that it lacks.
+        catalogue.feed.remind(Follower::TextedFilms, [Change::Study(uid.to_owned())]);
         Ok(())
     }
 

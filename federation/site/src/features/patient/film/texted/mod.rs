@@ -4,6 +4,7 @@
 //! that is sent under this subscription, and is never in a message. Whatever needs a person's judgement is left to the
 //! desk.
 
+mod harvested;
 mod obstacles;
 mod sending;
 mod subscriptions;

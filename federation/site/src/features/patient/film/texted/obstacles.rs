@@ -1,16 +1,20 @@
 //! Decides whether a study's report is new, and whether its film needs the desk.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 use tessera_clinical::Day;
 
-use super::TextedFilms;
 use super::subscriptions::Subscription;
-use crate::Result;
-use crate::catalogue::{self, StudyRecord, summary};
+use super::{TextedFilms, harvested};
+use crate::catalogue::{self, StudyRecord, declared, summary};
+use crate::features::audit::Concerning;
 use crate::features::consultation::has_open_finding;
+use crate::features::film::FilmError;
 use crate::features::film::archive::Majority;
 use crate::features::reports::{Standing, standings};
 use crate::features::sensitivity::Class;
+use crate::{Caller, Result};
 
 /// Independent of the age at which a guardian's archive credential ends.
 const ADULT_AGE: u32 = 18;
@@ -31,12 +35,14 @@ pub enum DeskReason {
     Minor,
     UnknownAge,
     CriticalFinding,
-    /// The examination is old, or has no date.
+    /// The examination is old or has no date, or its report is from the PACS's earlier stock.
     Late,
     /// The record of an earlier message may have been lost.
     Restored,
     /// The gateway kept failing.
     NotSent,
+    /// The PACS lists what may be the report, but it has not been retrieved.
+    ReportInPacs,
 }
 
 impl TextedFilms {
@@ -68,31 +74,13 @@ impl TextedFilms {
     /// The first reason against sending a study's film to a subscriber. It may block.
     pub(super) fn obstacle(&self, study: &StudyRecord, subscription: &Subscription) -> Result<Option<DeskReason>> {
         let links = &self.links;
-        let identities = &links.validity.identities;
-        let uid = &study.description.study;
-        if summary::has_had_correction(links.catalogue.view(), uid)? {
-            return Ok(Some(DeskReason::Corrected));
-        }
-        if self.is_closed(subscription)? {
-            return Ok(Some(DeskReason::SubscriptionClosed));
-        }
-        let is_theirs = identities.belongs_to(study, std::slice::from_ref(&subscription.patient));
-        if !is_theirs || identities.is_under_review(study)? {
-            return Ok(Some(DeskReason::IdentityInDoubt));
-        }
-        if links.classifier.classify(study)?.class != Class::default() {
-            return Ok(Some(DeskReason::Sensitive));
-        }
-        match links.majority(std::slice::from_ref(study), ADULT_AGE, subscription.confirmed_ms)? {
-            Majority::Child(_) => return Ok(Some(DeskReason::Minor)),
-            Majority::Unknown => return Ok(Some(DeskReason::UnknownAge)),
-            Majority::Adult => {}
-        }
-        if has_open_finding(&self.cases, &links.store, uid)? {
-            return Ok(Some(DeskReason::CriticalFinding));
+        if let Some(reason) = self.reasons_for_care(study, Some(subscription), subscription.confirmed_ms)?.first() {
+            return Ok(Some(*reason));
         }
         let Some(examined) = Day::parse(&study.description.study_date) else { return Ok(Some(DeskReason::Late)) };
-        if self.standards.today()?.since(examined) > LATE_DAYS {
+        if self.standards.today()?.since(examined) > LATE_DAYS
+            || harvested::has_historic_report(links.catalogue.view(), &study.description.study)?
+        {
             return Ok(Some(DeskReason::Late));
         }
         if let Some(restore) = links.store.restored()
@@ -101,5 +89,75 @@ impl TextedFilms {
             return Ok(Some(DeskReason::Restored));
         }
         Ok(None)
+    }
+
+    /// Every reason why handing over a study's film needs a person's judgement. It may block.
+    fn reasons_for_care(
+        &self,
+        study: &StudyRecord,
+        subscription: Option<&Subscription>,
+        adult_by_ms: u64,
+    ) -> Result<Vec<DeskReason>> {
+        let links = &self.links;
+        let identities = &links.validity.identities;
+        let uid = &study.description.study;
+        let mut reasons = Vec::new();
+        if summary::has_had_correction(links.catalogue.view(), uid)? {
+            reasons.push(DeskReason::Corrected);
+        }
+        if let Some(subscription) = subscription
+            && self.is_closed(subscription)?
+        {
+            reasons.push(DeskReason::SubscriptionClosed);
+        }
+        let is_theirs = subscription
+            .is_none_or(|subscription| identities.belongs_to(study, std::slice::from_ref(&subscription.patient)));
+        if !is_theirs || identities.is_under_review(study)? {
+            reasons.push(DeskReason::IdentityInDoubt);
+        }
+        if links.classifier.classify(study)?.class != Class::default() {
+            reasons.push(DeskReason::Sensitive);
+        }
+        match links.majority(std::slice::from_ref(study), ADULT_AGE, adult_by_ms)? {
+            Majority::Child(_) => reasons.push(DeskReason::Minor),
+            Majority::Unknown => reasons.push(DeskReason::UnknownAge),
+            Majority::Adult => {}
+        }
+        if has_open_finding(&self.cases, &links.store, uid)? {
+            reasons.push(DeskReason::CriticalFinding);
+        }
+        Ok(reasons)
+    }
+
+    /// What whoever issues a study's film by hand must know, whether or not its patient has subscribed.
+    pub async fn cautions(self: &Arc<Self>, caller: &Caller, uid: &str) -> Result<Vec<DeskReason>> {
+        let found = self.own_study(uid.trim())?;
+        let study = found.filter(|study| caller.may_see(&study.site)).ok_or(FilmError::StudyNotFound)?;
+        let shown = vec![Concerning::Study(study.description.study.clone())];
+        self.links.audit.record_listed(caller, "cautions for a film", shown).await?;
+        let this = self.clone();
+        self.links.runtime.offload(move || this.cautions_for(&study)).await
+    }
+
+    /// It may block.
+    fn cautions_for(&self, study: &StudyRecord) -> Result<Vec<DeskReason>> {
+        let subscription = self.subscriber(study)?;
+        let mut reasons = self.reasons_for_care(study, subscription.as_ref(), self.links.clock.now().0)?;
+        if let Some(subscription) = &subscription
+            && self.awaits_pacs(study, subscription)?
+        {
+            reasons.push(DeskReason::ReportInPacs);
+        }
+        Ok(reasons)
+    }
+
+    /// Whether a subscriber's study has no report here, but may have one in its PACS. It may block.
+    pub(super) fn awaits_pacs(&self, study: &StudyRecord, subscription: &Subscription) -> Result<bool> {
+        let view = self.links.catalogue.view();
+        let uid = &study.description.study;
+        let confirmed = self.day_at(subscription.confirmed_ms)?;
+        let is_examined_since = Day::parse(&study.description.study_date).is_some_and(|day| day >= confirmed);
+        let is_expected = is_examined_since || declared::was_new(view, uid)?;
+        Ok(is_expected && harvested::may_have_unretrieved_report(view, study)? && !self.is_reported_since(uid, 0)?)
     }
 }

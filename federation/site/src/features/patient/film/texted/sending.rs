@@ -30,6 +30,8 @@ use crate::{Caller, DAY_MS, Result, message};
 const WAIT_MS: u64 = 10 * MINUTE_MS;
 /// A gateway may deliver what it reports as failed, so there are few attempts.
 const GIVE_UP_MS: u64 = 360 * MINUTE_MS;
+/// How long the harvest has to retrieve a listed report before the desk sees its study.
+const RETRIEVAL_WAIT_MS: u64 = 60 * MINUTE_MS;
 const SUSPENDED_PAUSE: Duration = Duration::from_secs(60);
 /// How long the desk's list shows a study.
 const LISTED_MS: u64 = 30 * DAY_MS;
@@ -79,6 +81,9 @@ enum Stage {
     Done,
     Left(DeskReason),
 }
+
+/// The only reason that ends by itself: the study is considered afresh once its report is here.
+const IN_PACS: Stage = Stage::Left(DeskReason::ReportInPacs);
 
 /// It is stored as postcard.
 #[derive(Serialize, Deserialize)]
@@ -203,7 +208,7 @@ impl TextedFilms {
         Ok(())
     }
 
-    fn own_study(&self, uid: &str) -> Result<Option<StudyRecord>> {
+    pub(super) fn own_study(&self, uid: &str) -> Result<Option<StudyRecord>> {
         Ok(catalogue::study(self.links.catalogue.view(), uid)?.filter(|study| study.fetched_from.is_none()))
     }
 
@@ -217,19 +222,38 @@ impl TextedFilms {
             return Ok(());
         }
         let Some(subscription) = self.subscriber(&study)? else { return Ok(()) };
-        let earlier = FILM_DISPATCHES.get(&self.links.store, uid)?;
+        let earlier = FILM_DISPATCHES.get(&self.links.store, uid)?.filter(|earlier| earlier.stage != IN_PACS);
         let is_handled =
             |earlier: &Dispatch| earlier.subscription == subscription.id || earlier.stage == Stage::Waiting;
-        if earlier.as_ref().is_some_and(is_handled)
-            || !self.is_reported_since(uid, since_ms.max(subscription.confirmed_ms))?
-        {
+        if earlier.as_ref().is_some_and(is_handled) {
             return Ok(());
+        }
+        if !self.is_reported_since(uid, since_ms.max(subscription.confirmed_ms))? {
+            return self.track_pacs(&study, &subscription);
         }
         let now_ms = self.links.clock.now().0;
         let Some(earlier) = earlier else { return self.enqueue(uid, site, &subscription.id, now_ms) };
         // The study has gone from one subscriber to another.
         let stage = Stage::Left(DeskReason::Corrected);
         self.save(&Dispatch { subscription: subscription.id, reported_ms: now_ms, stage, ..earlier })
+    }
+
+    /// Leaves a study to the desk for as long as its report may be only in the PACS. It may block.
+    fn track_pacs(&self, study: &StudyRecord, subscription: &Subscription) -> Result<()> {
+        let uid = study.description.study.as_str();
+        let stage = FILM_DISPATCHES.get(&self.links.store, uid)?.map(|dispatch| dispatch.stage);
+        match (stage, self.awaits_pacs(study, subscription)?) {
+            (None, true) => self.save(&Dispatch {
+                study: uid.to_owned(),
+                site: subscription.site.clone(),
+                subscription: subscription.id.clone(),
+                reported_ms: self.links.clock.now().0,
+                film: None,
+                stage: IN_PACS,
+            }),
+            (Some(IN_PACS), false) => FILM_DISPATCHES.remove(&self.links.store, uid).map(drop),
+            _ => Ok(()),
+        }
     }
 
     pub(crate) fn enqueue(&self, study: &str, site: &SiteId, subscription: &str, reported_ms: u64) -> Result<()> {
@@ -416,8 +440,15 @@ impl TextedFilms {
     fn still_left(&self, dispatch: &Dispatch) -> Result<Option<LeftFilm>> {
         let Stage::Left(reason) = dispatch.stage else { return Ok(None) };
         let Some(study) = self.own_study(&dispatch.study)? else { return Ok(None) };
-        if self.links.is_gone(&dispatch.study)? || self.subscriber(&study)?.is_none() {
+        let Some(subscription) = self.subscriber(&study)? else { return Ok(None) };
+        if self.links.is_gone(&dispatch.study)? {
             return Ok(None);
+        }
+        if dispatch.stage == IN_PACS {
+            let waited_ms = self.links.clock.now().0.abs_diff(dispatch.reported_ms);
+            if waited_ms < RETRIEVAL_WAIT_MS || !self.awaits_pacs(&study, &subscription)? {
+                return Ok(None);
+            }
         }
         for film in self.links.of(dispatch.study.as_bytes())? {
             let is_from_desk = dispatch.film.as_ref() != Some(&film.id);
