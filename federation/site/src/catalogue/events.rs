@@ -9,6 +9,7 @@ use tessera_storage::engine::{Batch, DurableCallback, Engine, EngineError, Opera
 
 use super::CATALOGUE;
 use super::feed::Feed;
+use super::queues::Queues;
 use super::scan_cache::{ROWS_EACH_MAX, ScanCache};
 
 #[derive(Default)]
@@ -32,6 +33,7 @@ pub(super) struct NotifyingEngine {
     pub feed: Arc<Feed>,
     /// By prefix, which ends with a separator.
     pub scans: ScanCache<(Vec<u8>, Vec<u8>)>,
+    pub queues: Queues,
 }
 
 /// A patient's studies and a study's algorithm jobs, which lists need for each of their rows.
@@ -60,7 +62,10 @@ impl View for NotifyingEngine {
     }
 
     fn scan(&self, table: Table, from: &[u8], to: Option<&[u8]>, limit: usize) -> Result<Pairs, EngineError> {
-        self.engine.scan(table, from, to, limit)
+        match to {
+            Some(to) if table == CATALOGUE => self.queues.scan(&*self.engine, from, to, limit),
+            _ => self.engine.scan(table, from, to, limit),
+        }
     }
 
     fn scan_back(&self, table: Table, from: &[u8], to: Option<&[u8]>, limit: usize) -> Result<Pairs, EngineError> {
@@ -94,8 +99,8 @@ impl Engine for NotifyingEngine {
             }
         }
         let prefixes = changed_prefixes(&batch);
-        let submit = || self.events.uploaded.follow(batch, |batch| self.feed.submit(batch));
-        let ticket = self.scans.write(prefixes, submit)?;
+        let submit = |batch| self.events.uploaded.follow(batch, |batch| self.feed.submit(batch));
+        let ticket = self.scans.write(prefixes, || self.queues.follow(batch, submit))?;
         let events = &self.events;
         events.study_changes.fetch_add(u64::from(holds || changed), Ordering::SeqCst);
         for (happened, event) in [

@@ -34,8 +34,13 @@ impl Catalogue {
     /// Takes over the engine. All writers must use [`Self::engine`] from here on, or their changes go unnoticed.
     pub fn new(engine: Arc<dyn Engine>) -> Arc<Self> {
         let (events, feed) = (Arc::new(Events::default()), Arc::new(Feed::new(engine.clone())));
-        let engine =
-            Arc::new(NotifyingEngine { engine, events: events.clone(), feed: feed.clone(), scans: Default::default() });
+        let engine = Arc::new(NotifyingEngine {
+            engine,
+            events: events.clone(),
+            feed: feed.clone(),
+            scans: Default::default(),
+            queues: Default::default(),
+        });
         Arc::new(Self {
             engine,
             events,

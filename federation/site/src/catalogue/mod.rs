@@ -41,6 +41,7 @@ mod phases;
 pub mod pins;
 pub mod quarantine;
 mod queries;
+mod queues;
 mod records;
 pub mod removal;
 pub mod renditions;
