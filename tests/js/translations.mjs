@@ -20,7 +20,7 @@ const { COLUMNS, ERRORS, MESSAGES, TERMS, TEXT, chinese: fromCode, hasEnglish, i
 const FOR_PROGRAMS = /^(cds|fhir|intake)\./;
 /** One sentence serves all errors of these areas. */
 const ALIKE = /^(storage|lookup|request)\./;
-const PARSED_COUNT = 78;
+const PARSED_COUNT = 77;
 const SAMPLES = { count: '7', seconds: '7', millis: '7', phrase: 'retry later', refusal: 'retry later', list: 'sex', known: 'added', text: 'X', word: 'X' };
 
 const CASES = [

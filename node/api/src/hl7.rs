@@ -11,7 +11,6 @@ operations! {
     pub trait Hl7Api {
         /// List the HL7 messages that await review or their study, oldest first.
         #[socket("/hl7/list")]
-        #[http(Get "/hl7/messages", Administration, Paged)]
         async fn list_hl7_messages() -> Vec<Hl7Message>;
 
         /// One of those messages, with its text.

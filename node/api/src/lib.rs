@@ -47,6 +47,7 @@ mod intake_ages;
 #[doc(hidden)]
 pub mod internal;
 mod issuers;
+mod kept_messages;
 pub mod laboratory;
 pub mod ledger;
 pub mod lists;

@@ -3,6 +3,7 @@
 use anyhow::ensure;
 use tessera_api as api;
 use tessera_api::hl7::{Hl7Message, Hl7Retry, ImagingOrder, MessageState};
+use tessera_api::internal::KeptMessageView;
 use tessera_base::say;
 use tessera_base::say::{say, tell};
 use tessera_site::message;
@@ -15,8 +16,8 @@ use crate::locale::{cause, padded, term};
 pub async fn run(command: Hl7) -> anyhow::Result<()> {
     match command {
         Hl7::List(listing) => {
-            let messages = call(&listing.dir, api::hl7::list_hl7_messages()).await?;
-            print_all(&listing, &messages, "no HL7 message is kept", print_message)
+            let messages = call(&listing.dir, api::internal::list_hl7_messages()).await?;
+            print_all(&listing, &messages, "no HL7 message is kept", print_row)
         }
         Hl7::Show { listing, id } => {
             let message: Hl7Message = call(&listing.dir, api::hl7::hl7_message(id)).await?;
@@ -79,6 +80,16 @@ fn print_message(it: &Hl7Message) {
         it.address
     );
     tell!("    {}", cause(&it.cause));
+}
+
+fn print_row(row: &KeptMessageView) {
+    print_message(&row.message);
+    if !row.patient_ids.is_empty() {
+        tell!("    stated patient ID: {}", row.patient_ids.join(", "));
+    }
+    if !row.order_numbers.is_empty() {
+        tell!("    stated order or accession number: {}", row.order_numbers.join(", "));
+    }
 }
 
 fn print_order(it: &ImagingOrder) {

@@ -108,6 +108,7 @@ fn refused_calls_are_listed_once_and_retried_under_corrected_settings(node: &mut
     );
     let expected = json!([["ESB", "CheckAppInfoAdd", "M2"], ["ESB", "CheckAppInfoAdd", "M1"], ["ESB", "SOAP", ""]]);
     assert_eq!(summaries, expected);
+    assert_eq!(json!([kept[0]["patient_ids"], kept[0]["order_numbers"]]), json!([["P1"], ["R2"]]));
     let [order_id, overtaken_id, unreadable_id] = [0_usize, 1, 2].map(|at| text(&kept[at]["id"]));
     node.run(&["hl7", "show", order_id]).success().says(r#"extension="R2""#);
     node.run(&["hl7", "retry", order_id]).exits_with(1).says(refusal);
@@ -143,7 +144,8 @@ fn later_messages_correct_earlier_ones(node: &Node, token: &str) {
     await_value("the other knee", || json!(worklist(node)), |it| *it == json!(["膝关节正侧位(右膝)"]));
     assert_eq!(node.ask(&["encounter", "list"]), json!([]));
     let all = reports();
-    assert_eq!([&all[0]["text"], &all[1]["standing"]], ["影像所见:\n直径<5mm\n\n诊断意见:\n左肺结节", "replaced"]);
+    let corrected = "影像所见:\n直径<5mm\n\n诊断意见:\n左肺结节\n\n审核医师:\n测试主任";
+    assert_eq!([&all[0]["text"], &all[0]["author"], &all[1]["standing"]], [corrected, "", "replaced"]);
 
     send(
         node,

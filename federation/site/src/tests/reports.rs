@@ -177,6 +177,38 @@ fn a_withdrawal_meets_its_report_in_any_order() {
 }
 
 #[test]
+fn a_report_under_a_placeholder_is_found_only_with_its_study_and_order() {
+    let world = World::new();
+    let node = &world[A];
+    let first = image(STUDY, 1);
+    let other = image("1.2.31", 1);
+    let message = |kind: FeedKind, accession: &str, placer: &str, number: u8| FeedMessage {
+        kind,
+        order: [accession, "", placer, ""].map(str::to_owned),
+        issued: number.to_string(),
+        sent: number.to_string(),
+        received_ms: number.into(),
+        content: [number; 32],
+        objects: vec![report(&first, number.into()).sop_instance],
+    };
+    for description in [first.clone(), other.clone(), report(&first, 1)] {
+        node.store_quiet(description);
+    }
+    node.reports.note(&study_of(first.clone()), message(FeedKind::Final, "A1", "无", 1)).unwrap();
+    for (image, accession, placer, is_found) in
+        [(&first, "A1", "", true), (&first, "A1", "R1", true), (&first, "A2", "", false), (&other, "A1", "", false)]
+    {
+        let study = study_of(image.clone());
+        let correction = message(FeedKind::Correction, accession, placer, 2);
+        let filed = crate::internal::last_under_placeholder(&node.reports, &study, &correction).unwrap();
+        let Admission::Attach { replaces, .. } = node.reports.admit(&study, &correction).unwrap() else {
+            panic!("refused")
+        };
+        assert_eq!([filed.is_some(), replaces.len() == 1], [is_found; 2], "{accession} {placer}");
+    }
+}
+
+#[test]
 fn a_correction_replaces_only_the_report_that_it_names() {
     let world = World::new();
     let (node, first) = (&world[A], image(STUDY, 1));

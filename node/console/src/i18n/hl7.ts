@@ -9,6 +9,7 @@ export const HL7_TEXT = {
     '未能处理的 HL7、SOAP 和 JSON 消息，以及图像尚未到达的报告。请先排除原因，再按时间先后重试。',
   ],
   hl7Message: ['Message', '消息'],
+  hl7Stated: ['Patient ID and order', '患者号及单号'],
   hl7Applied: ['The message was applied.', '消息已处理。'],
   hl7StillKept: ['The message is still kept.', '消息仍在留存中。'],
   hl7AskDiscard: ['Delete this message for good?', '确定永久删除这条消息？'],

@@ -41,7 +41,7 @@ pub enum Content {
 pub struct Document {
     pub title: String,
     pub author: String,
-    /// `YYYY-MM-DD HH:MM`, or empty.
+    /// `YYYY-MM-DD HH:MM`, only the date if the time of day is unknown, or empty.
     pub time: String,
     pub content: Content,
 }

@@ -205,9 +205,15 @@ fn author(root: &Node<'_>) -> String {
     ]))
 }
 
+/// A structured report must state a time of day, so writers put zeros for an unknown one.
 fn time(root: &Node<'_>) -> String {
-    let stated = |date, time| Some(format!("{} {}", day(&root.text(date))?, clock(&root.text(time))?));
-    stated(tags::CONTENT_DATE, tags::CONTENT_TIME).unwrap_or_default()
+    let Some(date) = day(&root.text(tags::CONTENT_DATE)) else { return String::new() };
+    let time = root.text(tags::CONTENT_TIME);
+    let is_known = time.contains(|digit: char| matches!(digit, '1'..='9'));
+    match clock(&time) {
+        Some(minute) if is_known => format!("{date} {minute}"),
+        _ => date,
+    }
 }
 
 fn digits(text: &str, count: usize) -> Option<&str> {

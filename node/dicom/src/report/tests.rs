@@ -43,6 +43,7 @@ fn reports_round_trip() {
         Document { title: "题".repeat(64), author: String::new(), ..text("x") },
         document(Content::Pdf(b"%PDF-1.4\n%%EOF\n".to_vec())),
         document(Content::Pdf(b"%PDF-1.4\n%%EOF\n\0".to_vec())),
+        Document { time: "2026-03-04".into(), ..document(Content::Text("结节".into())) },
         Document { time: String::new(), ..document(Content::Pdf(b"%PDF-1.4\n%%EOF".to_vec())) },
     ];
     for (row, document) in table.iter().enumerate() {

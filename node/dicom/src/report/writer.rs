@@ -87,9 +87,12 @@ fn checked_name<'a>(field: &'static str, text: &'a str) -> Result<&'a str, Repor
     Ok(text)
 }
 
-/// Converts `YYYY-MM-DD HH:MM` to DA and TM values.
+/// Converts `YYYY-MM-DD HH:MM` to DA and TM values. A date alone gets zeros, which are read as an unknown time.
 pub(super) fn date_and_time(text: &str) -> Option<(String, String)> {
     let shape = text.replace(|it: char| it.is_ascii_digit(), "0");
+    if shape == "0000-00-00" {
+        return date_and_time(&format!("{text} 00:00"));
+    }
     if shape != "0000-00-00 00:00" {
         return None;
     }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::document::content;
 use super::records::Record;
 use super::soap::Call;
-use super::values::{MISSING, PATIENT_DOMAIN, PATIENT_ID, RESIDENT_ID, VISIT_SERIAL, patient_id, short};
+use super::values::{MISSING, ORDER_NUMBER, PATIENT_DOMAIN, PATIENT_ID, RESIDENT_ID, VISIT_SERIAL, patient_id, short};
 use super::xml::Element;
 use crate::{Charset, Fault, Message};
 
@@ -82,6 +82,20 @@ impl Dialect {
             text.push_str(&document.outline());
         }
         Message::display(text.as_bytes(), Some(Charset::Utf8))
+    }
+
+    /// The order and accession numbers of a request or a document, even of one that is refused.
+    pub fn order_numbers(&self, bytes: &[u8], content_type: &str) -> Vec<String> {
+        let Ok(Call { message: Ok(message), .. }) = self.envelope(bytes, content_type) else { return Vec::new() };
+        let subject = message.at("controlActProcess/subject");
+        let document = content(subject.at("clinicalDocument"));
+        let numbered = match &document {
+            Ok(document) => document.at("recordTarget/patientRole"),
+            Err(_) => subject.at("observationRequest"),
+        };
+        let roots = [Some(ORDER_NUMBER), self.accession.as_deref()].into_iter().flatten();
+        let numbers = roots.filter_map(|root| numbered.id(root).ok());
+        numbers.filter(|number| !number.is_empty()).map(str::to_owned).collect()
     }
 
     fn envelope(&self, bytes: &[u8], content_type: &str) -> Result<Call, Fault> {

@@ -38,6 +38,9 @@ pub struct Document {
     pub written: String,
     pub examined: String,
     pub signed: String,
+    /// The doctor who wrote it.
+    pub author: String,
+    /// The doctor who audited it.
     pub signer: String,
     pub findings: String,
     /// With the remarks.
@@ -194,6 +197,7 @@ pub(super) fn read(registered: &Element, status: Status, dialect: &Dialect) -> R
         written: written.unwrap_or_default().to_owned(),
         examined: first(items.iter().map(|it| it.at("effectiveTime").time())).to_owned(),
         signed: first([auditor.at("time").time(), document.at("author/time").time()]).to_owned(),
+        author: document.at("author/assignedAuthor/assignedPerson").person_name(),
         signer,
         findings,
         impression,

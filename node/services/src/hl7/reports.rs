@@ -4,6 +4,17 @@ use tessera_dicom::report::{Content, Document, Pictures};
 use tessera_hl7::{Condition, Event, Fault, Reading, Report, ReportContent};
 use tessera_policy::internal::{is_placeholder_name, unescape_line_breaks};
 
+/// The heading of a text's last section, which names the auditor. A stored report has a field only for its author.
+pub const AUDITOR: &str = "审核医师";
+
+/// A text without its auditor's section, and that name.
+pub fn split_auditor(text: &str) -> (&str, Option<&str>) {
+    match text.rsplit_once(&format!("\n\n{AUDITOR}:\n")) {
+        Some((body, name)) if !name.contains('\n') => (body, Some(name)),
+        _ => (text, None),
+    }
+}
+
 /// The `order` of a report's message in the site's feed.
 pub fn order_of(report: &Report) -> [String; 4] {
     let procedure = format!("{}\n{}", report.procedure, report.step.join("\n")).trim_end().to_owned();
@@ -58,18 +69,25 @@ pub fn completed(correction: &str, earlier: &str) -> Option<String> {
     Some(Vec::from_iter(all).join("\n\n")).filter(|it| !it.contains(Report::UNCHANGED))
 }
 
-/// Takes the text and author of a filed report that differs only by escaped line breaks, or by a placeholder for its
-/// author. Releases up to 0.4 filed both as they came.
+/// Takes the text and author of a filed report that differs only by escaped line breaks, by a placeholder for its
+/// author, or by having the auditor as its author. Releases up to 0.4 filed reports in these forms.
 pub fn adopt_filed_form(text: &mut String, author: &mut String, filed: &[Document]) {
     for document in filed {
         let Content::Text(earlier) = &document.content else { continue };
         let unescaped = unescape_line_breaks(earlier);
-        let is_respelled = unescaped != earlier.as_str() && unescaped.split_whitespace().eq(text.split_whitespace());
-        if is_respelled || *earlier == *text {
-            text.clone_from(earlier);
-            if author.is_empty() && is_placeholder_name(&document.author) {
+        let is_filed = |sent: &str| {
+            let is_respelled =
+                unescaped != earlier.as_str() && unescaped.split_whitespace().eq(sent.split_whitespace());
+            is_respelled || earlier == sent
+        };
+        let (body, auditor) = split_auditor(text);
+        let is_by_auditor = auditor.is_some_and(|name| document.author.rsplit('、').next() == Some(name));
+        if is_filed(text.as_str()) || (is_by_auditor && is_filed(body)) {
+            // The same text under the same auditor is the same report, whoever is named as its author.
+            if auditor.is_some() || (author.is_empty() && is_placeholder_name(&document.author)) {
                 author.clone_from(&document.author);
             }
+            text.clone_from(earlier);
             return;
         }
     }
@@ -109,6 +127,24 @@ mod tests {
             let document = Document { title: String::new(), author: filed[1].to_owned(), time: String::new(), content };
             let mut text = sent.to_owned();
             let mut author = String::new();
+            adopt_filed_form(&mut text, &mut author, &[document]);
+            assert_eq!([text, author], expected, "{filed:?}");
+        }
+    }
+
+    #[test]
+    fn a_resent_report_is_the_one_that_was_filed_under_its_auditor() {
+        let sent = "结节\n\n审核医师:\n李四";
+        for (filed, expected) in [
+            (["结节", "李四"], ["结节", "李四"]),
+            (["结节", "张三、李四"], ["结节", "张三、李四"]),
+            (["结节", "王五"], [sent, "张三"]),
+            (["积液", "李四"], [sent, "张三"]),
+        ] {
+            let content = Content::Text(filed[0].to_owned());
+            let document = Document { title: String::new(), author: filed[1].to_owned(), time: String::new(), content };
+            let mut text = sent.to_owned();
+            let mut author = "张三".to_owned();
             adopt_filed_form(&mut text, &mut author, &[document]);
             assert_eq!([text, author], expected, "{filed:?}");
         }

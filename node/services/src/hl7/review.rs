@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use tessera_api::hl7::{Hl7Message, Hl7Retry, ImagingOrder, MessageState};
+use tessera_api::internal::KeptMessageView;
 use tessera_api::{Error, Kind, Result};
 use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_hl7::v3::internal::Dialect;
 use tessera_hl7::{Charset, Message};
+use tessera_policy::internal::is_placeholder_number;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::orders;
 use tessera_site::{Caller, message};
@@ -21,6 +23,12 @@ use super::{Gateway, Sender};
 const LINE_CHARS_MAX: usize = 20_000;
 /// The patients of one audit record.
 const NAMED_MAX: usize = 8;
+/// Of one field, in all its segments, that are searched for identifiers.
+const REPETITIONS_MAX: usize = 100;
+/// Of an identifier in the list.
+const SHOWN_CHARS_MAX: usize = 64;
+/// The segments and fields of a message's order and accession numbers.
+const ORDER_FIELDS: [(&str, usize); 6] = [("ORC", 2), ("ORC", 3), ("OBR", 2), ("OBR", 3), ("OBR", 18), ("IPC", 1)];
 
 impl From<&Kept> for Hl7Message {
     fn from(it: &Kept) -> Self {
@@ -99,29 +107,88 @@ impl Stored {
         }
     }
 
-    /// PID-3 is read from the text, because a kept message may not parse.
-    fn patient_ids(&self) -> Vec<String> {
-        if let Some(posted) = Posted::of(&self.kept, &self.message) {
-            return posted.patient_ids(&self.dialect);
+    fn identifiers(&self) -> Identifiers {
+        match Posted::of(&self.kept, &self.message) {
+            Some(posted) => Identifiers::new(posted.patient_ids(&self.dialect), posted.order_numbers(&self.dialect)),
+            None => Identifiers::of_text(&self.text()),
         }
-        let text = self.text();
-        let fields = text.lines().filter_map(|line| line.strip_prefix("PID|")?.split('|').nth(2));
-        let ids = fields.flat_map(|field| field.split('~')).filter_map(|id| id.split('^').next());
-        ids.take(NAMED_MAX).map(str::to_owned).collect()
     }
 }
 
-/// Everybody whom a message names.
-async fn patients(gateway: &Gateway, kept: &Arc<Kept>) -> Result<Concerning> {
+/// Whom and what a message is about, as it states them.
+struct Identifiers {
+    patient_ids: Vec<String>,
+    order_numbers: Vec<String>,
+}
+
+/// The first few that are not placeholders, each once.
+fn distinct(stated: Vec<String>) -> Vec<String> {
+    let mut all = Vec::new();
+    for value in stated {
+        let value: String = value.trim().chars().filter(|letter| !letter.is_control()).take(SHOWN_CHARS_MAX).collect();
+        if all.len() < NAMED_MAX && !is_placeholder_number(&value) && !all.contains(&value) {
+            all.push(value);
+        }
+    }
+    all
+}
+
+/// The first component of each repetition of these fields.
+fn values_in(text: &str, fields: &[(&str, usize)]) -> Vec<String> {
+    let mut values = Vec::new();
+    for (segment, position) in fields {
+        let stated = text.lines().filter_map(|line| line.strip_prefix(*segment)?.split('|').nth(*position));
+        let repetitions = stated.flat_map(|field| field.split('~')).take(REPETITIONS_MAX);
+        values.extend(repetitions.filter_map(|value| value.split('^').next()).map(str::to_owned));
+    }
+    values
+}
+
+impl Identifiers {
+    fn new(patient_ids: Vec<String>, order_numbers: Vec<String>) -> Self {
+        Self { patient_ids: distinct(patient_ids), order_numbers: distinct(order_numbers) }
+    }
+
+    /// From the text of an HL7 v2 message, because a kept one may not parse.
+    fn of_text(text: &str) -> Self {
+        Self::new(values_in(text, &[("PID", 3)]), values_in(text, &ORDER_FIELDS))
+    }
+
+    fn of_reports(subjects: &[orders::ReportSubject]) -> Self {
+        let mut patient_ids = Vec::new();
+        let mut order_numbers = Vec::new();
+        for subject in subjects {
+            patient_ids.push(subject.patient.patient_id.clone());
+            order_numbers.extend(subject.order_numbers.iter().rev().cloned());
+            order_numbers.push(subject.accession.clone());
+        }
+        Self::new(patient_ids, order_numbers)
+    }
+}
+
+/// A message's identifiers, and the patients whom they name for the audit trail.
+async fn identify(gateway: &Gateway, kept: &Arc<Kept>) -> Result<(Identifiers, Vec<Concerning>)> {
+    let input = &gateway.site.identity.input;
+    // Thousands of reports may wait, so their files are not read.
+    if let Some(first) = kept.subjects.first() {
+        let local = input.local_patient(&first.site, &first.patient.issuer, &first.patient.patient_id);
+        let named = local.ok().map(|patient| Concerning::Local(first.site.clone(), patient));
+        return Ok((Identifiers::of_reports(&kept.subjects), Vec::from_iter(named)));
+    }
     let message = gateway.kept.message(&kept.id)?.unwrap_or_default();
     let sender = sender_of(gateway, kept, &message);
     let site = sender.map_or(&gateway.site.base.config.default_site().id, |it| &it.caller.site);
     let issuer = sender.map_or("", |it| &it.issuer);
     let stored = Stored::new(kept, message, sender);
-    let ids = spawn_blocking(move || stored.patient_ids()).await?;
-    let input = &gateway.site.identity.input;
-    let locals = ids.iter().take(NAMED_MAX).filter_map(|id| input.local_patient(site, issuer, id).ok());
-    let named = Vec::from_iter(locals.map(|it| Concerning::Local(site.clone(), it)));
+    let identifiers = spawn_blocking(move || stored.identifiers()).await?;
+    let locals = identifiers.patient_ids.iter().filter_map(|id| input.local_patient(site, issuer, id).ok());
+    let named = Vec::from_iter(locals.map(|patient| Concerning::Local(site.clone(), patient)));
+    Ok((identifiers, named))
+}
+
+/// Everybody whom a message names.
+async fn patients(gateway: &Gateway, kept: &Arc<Kept>) -> Result<Concerning> {
+    let (_, named) = identify(gateway, kept).await?;
     Ok(if named.is_empty() { Concerning::Nobody } else { Concerning::Each(named) })
 }
 
@@ -157,6 +224,23 @@ async fn open(gateway: &Gateway, caller: &Caller, id: &str, action: Action, verb
 pub async fn list(gateway: &Gateway, caller: &Caller) -> Result<Vec<Hl7Message>> {
     gateway.site.users.audit.record_access(caller, Action::Search, Concerning::Nobody, "HL7 messages".into()).await?;
     Ok(gateway.kept.all().iter().filter(|it| may_see(gateway, caller, it)).map(|it| it.as_ref().into()).collect())
+}
+
+/// The same with each message's identifiers, so the audit trail names the patients.
+pub async fn list_with_patients(gateway: &Gateway, caller: &Caller) -> Result<Vec<KeptMessageView>> {
+    let audit = &gateway.site.users.audit;
+    audit.record_access(caller, Action::Search, Concerning::Nobody, "HL7 messages".into()).await?;
+    let mut rows = Vec::new();
+    let mut shown = Vec::new();
+    for kept in gateway.kept.all() {
+        if may_see(gateway, caller, &kept) {
+            let (Identifiers { patient_ids, order_numbers }, named) = identify(gateway, &kept).await?;
+            shown.extend(named);
+            rows.push(KeptMessageView { message: kept.as_ref().into(), patient_ids, order_numbers });
+        }
+    }
+    audit.record_listed(caller, "HL7 messages", shown).await?;
+    Ok(rows)
 }
 
 pub async fn show(gateway: &Gateway, caller: &Caller, id: &str) -> Result<Hl7Message> {
@@ -196,4 +280,21 @@ pub async fn discard(gateway: &Gateway, caller: &Caller, id: &str) -> Result<()>
 /// Newest first.
 pub async fn orders(gateway: &Gateway, caller: &Caller) -> Result<Vec<ImagingOrder>> {
     Ok(gateway.site.orders.list(caller).await?.iter().map(|it| order_shown(it)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_that_does_not_parse_still_names_its_patient_and_order() {
+        for (text, expected) in [
+            ("PID|||P1^^^^MR\nORC|NW|R1\nOBR||R1|F1^RIS", ["P1", "R1 F1"]),
+            ("PID|||P1~P2\nORC|NW|-", ["P1 P2", ""]),
+            ("PID|||||CESHI", ["", ""]),
+        ] {
+            let read = Identifiers::of_text(text);
+            assert_eq!([read.patient_ids.join(" "), read.order_numbers.join(" ")], expected, "{text}");
+        }
+    }
 }

@@ -8,7 +8,6 @@ use tessera_hl7::{
     ReportStatus, VisitChange,
 };
 use tessera_policy::IdentifierKind;
-use tessera_site::SiteError;
 use tessera_site::catalogue::{ObjectRecord, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::encounters::{EncounterError, Visit, VisitEvent};
@@ -18,6 +17,7 @@ use tessera_site::features::orders::{
 };
 use tessera_site::features::reports::{Admission, DEFAULT_TITLE, FeedKind, FeedMessage};
 use tessera_site::internal::texts_before;
+use tessera_site::{SiteError, message};
 
 use super::intake::digest;
 use super::reports::{adopt_filed_form, completed, has_sections, order_of};
@@ -165,12 +165,15 @@ impl<'a> Translation<'a> {
             self.warn("PID", format!("a document was not linked: {error}"));
         }
         for contradiction in outcome.contradicted {
-            let (what, fields) = match contradiction {
-                Contradiction::OwnNumber(fields) => ("the resident ID number", fields),
-                Contradiction::Images { fields, .. } => ("a study, which stays unlinked,", fields),
+            let (Contradiction::OwnNumber(fields) | Contradiction::Images { fields, .. }) = &contradiction;
+            let fields = Vec::from_iter(fields.iter().map(ToString::to_string)).join(" and ");
+            let text = match contradiction {
+                Contradiction::OwnNumber(_) => message!("the resident ID number and the message disagree on {fields}"),
+                Contradiction::Images { .. } => {
+                    message!("a study, which stays unlinked, and the message disagree on {fields}")
+                }
             };
-            let fields: Vec<String> = fields.iter().map(ToString::to_string).collect();
-            self.warn("PID", format!("{what} and the message disagree on {}", fields.join(" and ")));
+            self.warn("PID", text);
         }
     }
 
@@ -503,7 +506,7 @@ impl<'a> Translation<'a> {
         let time = minute(if report.issued.is_empty() { &self.header.time } else { &report.issued });
         // With its time, a correction that restores an earlier text is still a report of its own.
         let title = match report.status {
-            ReportStatus::Corrected => format!("{DEFAULT_TITLE}（更正 {time}）"),
+            ReportStatus::Corrected => format!("{DEFAULT_TITLE}（更正 {}）", time.trim_end_matches(" 00:00")),
             _ if report.is_addendum => format!("{DEFAULT_TITLE}{ADDENDUM}"),
             _ => DEFAULT_TITLE.to_owned(),
         };

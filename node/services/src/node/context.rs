@@ -45,6 +45,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Context as api::harvest::ReplacementApi>::operations(),
         <Operations as api::history::HistoryApi>::operations(),
         <Context as api::hl7::Hl7Api>::operations(),
+        <Context as api::internal::KeptMessageApi>::operations(),
         <Operations as api::identity::IdentityApi>::operations(),
         <Operations as api::identity::RealNameApi>::operations(),
         <Context as api::identity::IdentityReviewApi>::operations(),

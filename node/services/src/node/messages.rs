@@ -2,9 +2,16 @@
 
 use tessera_api::Result;
 use tessera_api::hl7::{Hl7Api, Hl7Message, Hl7Preview, Hl7Retry, Hl7Sample, Hl7Sender, ImagingOrder};
+use tessera_api::internal::{KeptMessageApi, KeptMessageView};
 
 use super::Context;
 use crate::hl7::{preview, review};
+
+impl KeptMessageApi for Context {
+    async fn list_hl7_messages(&self) -> Result<Vec<KeptMessageView>> {
+        review::list_with_patients(&self.node.hl7, &self.caller).await
+    }
+}
 
 impl Hl7Api for Context {
     async fn list_hl7_messages(&self) -> Result<Vec<Hl7Message>> {

@@ -49,6 +49,7 @@ function Messages() {
           ['time', row => formatTime(row.received)],
           ['sender', row => <>{row.application}<p className="muted">{shownAddress(row.address)}</p></>],
           ['hl7Message', row => <>{term('hl7RowKind', row.kind)}<p className="muted prose">{row.control_id}</p></>],
+          ['hl7Stated', row => <>{row.patient_ids.join(' / ')}<p className="muted prose">{row.order_numbers.join(' / ')}</p></>],
           ['state', row => term('hl7State', row.state)],
           ['reason', row => <p className="prose"><Readable text={reason(row)} /></p>],
           ['actions', ({ id }) => (

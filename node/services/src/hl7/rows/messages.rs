@@ -15,6 +15,7 @@ use tessera_site::message;
 
 use crate::hl7::intake::digest;
 use crate::hl7::receipts::Digest;
+use crate::hl7::reports::AUDITOR;
 
 /// Few systems ever end an outpatient's visit, so it is over this long after its start.
 const OUTPATIENT_VISIT_MS: u64 = 24 * 3_600_000;
@@ -55,6 +56,11 @@ pub trait Row: Serialize + Send + Sync + 'static {
     #[doc(hidden)]
     fn warning(&self) -> Option<&'static str> {
         None
+    }
+    /// Whether it is a report that release 0.4 may have filed under another key.
+    #[doc(hidden)]
+    fn may_have_had_placeholder(&self) -> bool {
+        false
     }
     /// Writes the segments after MSH. Returns the message's type and the record's new stage.
     fn write(&self, out: &mut Writer<'_>, last: Stage) -> Result<(&'static str, Stage)>;
@@ -227,6 +233,10 @@ impl<R: Row> Row for WithAge<R> {
         self.row.warning()
     }
 
+    fn may_have_had_placeholder(&self) -> bool {
+        self.row.may_have_had_placeholder()
+    }
+
     fn write(&self, out: &mut Writer<'_>, last: Stage) -> Result<(&'static str, Stage)> {
         out.age = optional(&self.age);
         self.row.write(out, last)
@@ -293,7 +303,11 @@ impl Row for OrderRow {
             OrderRowStatus::Cancelled => ("CA", "", Stage::Other),
             OrderRowStatus::Completed => ("SC", "CM", Stage::Other),
         };
-        let number = required_number("order_id", &self.order_id)?;
+        // Release 0.4 placed orders under a placeholder. Their accession number still finds them.
+        let is_former = last == Stage::Scheduled
+            && is_placeholder_number(&self.order_id)
+            && stated_number(&self.accession).is_some();
+        let number = if is_former { String::new() } else { required_number("order_id", &self.order_id)? };
         let doctor = format!("{}^{}", or_null(&self.clinician, optional), optional_text(&self.clinician_name));
         out.patient(&self.patient)?;
         out.segment("PV1", [(3, or_null(&self.location, optional_text)), (19, or_null(&self.visit_id, optional))]);
@@ -312,6 +326,8 @@ impl Row for OrderRow {
             ];
             out.segment("OBR", request);
             out.segment("ZDS", [(1, optional(&self.study_uid))]);
+        } else if is_former {
+            out.segment("OBR", [(18, optional(&self.accession))]);
         }
         Ok(("ORM^O01", stage))
     }
@@ -363,12 +379,35 @@ impl Row for ReportRow {
         is_unaudited(self).then_some(UNAUDITED)
     }
 
+    fn may_have_had_placeholder(&self) -> bool {
+        [&self.order_id, &self.accession].into_iter().find_map(stated).is_some_and(is_placeholder_number)
+    }
+
     fn changed(&self) -> &str {
         &self.changed
     }
 
     fn write(&self, out: &mut Writer<'_>, last: Stage) -> Result<(&'static str, Stage)> {
-        write_report(self, [""; 3], out, last)
+        write_report(self, [""; 3], Doctors::of(self), out, last)
+    }
+}
+
+/// Who wrote a report, and who audited it. Either may be empty.
+#[derive(Clone, Copy)]
+pub struct Doctors<'a> {
+    pub author: &'a str,
+    pub auditor: &'a str,
+}
+
+impl<'a> Doctors<'a> {
+    /// The last of several names is the auditor's. A PDF file without a text has no other place for it.
+    fn of(row: &'a ReportRow) -> Self {
+        let names = stated(&row.author).unwrap_or_default();
+        let has_text = stated(&row.findings).or(stated(&row.impression)).is_some();
+        match names.trim_end_matches('、').rsplit_once('、') {
+            Some((author, auditor)) if has_text => Self { author, auditor },
+            _ => Self { author: names, auditor: "" },
+        }
     }
 }
 
@@ -376,6 +415,7 @@ impl Row for ReportRow {
 pub fn write_report(
     row: &ReportRow,
     marks: [&str; 3],
+    doctors: Doctors<'_>,
     out: &mut Writer<'_>,
     last: Stage,
 ) -> Result<(&'static str, Stage)> {
@@ -387,6 +427,8 @@ pub fn write_report(
         _ => String::new(),
     };
     let is_signed = is_signed(row);
+    // A placeholder for the author must not pass for a missing signature.
+    let author = if Signer::read(doctors.author) == Signer::Named { doctors.author } else { "" };
     let request = [
         (2, optional(&row.order_id)),
         (3, filler),
@@ -397,7 +439,7 @@ pub fn write_report(
         (22, issued),
         (24, "RAD".to_owned()),
         (25, status.to_owned()),
-        (32, format!("&{}", optional_text(&row.author))),
+        (32, format!("&{}", escape_text(author))),
     ];
     out.patient(&row.patient)?;
     out.segment("OBR", request);
@@ -414,6 +456,10 @@ pub fn write_report(
             let value = if has_table { escape(&with_bars(value)) } else { format!("{prefix}{}", escape_text(value)) };
             out.segment("OBX", [(2, kind.to_owned()), (3, label.to_owned()), (5, value), (11, status.to_owned())]);
         }
+    }
+    if is_signed && !doctors.auditor.is_empty() {
+        let name = escape_text(doctors.auditor);
+        out.segment("OBX", [(2, "TX".to_owned()), (3, format!("^{AUDITOR}")), (5, name), (11, status.to_owned())]);
     }
     Ok(("ORU^R01", stage))
 }

@@ -1,6 +1,7 @@
 //! JSON intake. Each row becomes the HL7 message that leads from its record's last state to the stated one, so it has
 //! the same checks and effects, and a report waits for its study in the same way.
 
+mod former;
 mod messages;
 mod platform;
 pub(super) mod refused;
@@ -113,6 +114,10 @@ async fn apply(gateway: &Gateway, sender: &Sender, row: &impl Row, attempt: Atte
     if gateway.receipts.contains(&receipt)? {
         return Ok(IntakeResult { outcome: IntakeOutcome::Repeated, warnings: Vec::new() });
     }
+    let last = match last {
+        Some(version) => Some(version),
+        None => former::version(gateway, sender, row).await?,
+    };
     // A new arrival is the last one, even if the clock was set back.
     let (arrived_ms, compared_ms) = match attempt {
         Attempt::Arrival => (now_ms(), u64::MAX),
@@ -231,11 +236,18 @@ pub(crate) fn find_study(
     Ok(study.map(|it| (it, true)))
 }
 
+/// Nothing in a row says who will read its sender's log.
+fn in_both_languages(result: IntakeResult) -> IntakeResult {
+    let warnings = result.warnings.iter().map(|warning| soap::bilingual_note(warning)).collect();
+    IntakeResult { outcome: result.outcome, warnings }
+}
+
 /// Applies a row from a sender's token. It runs to its end even if the client disconnects.
 pub async fn submit(gateway: Arc<Gateway>, caller: Caller, row: impl Row) -> Result<IntakeResult> {
     let applying = tokio::spawn(tessera_site::store::in_this_request(async move {
         let sender = posting_sender(&gateway, &caller)?;
-        receive(&gateway, sender, &row, Attempt::Arrival).await
+        let result = receive(&gateway, sender, &row, Attempt::Arrival).await;
+        result.map(in_both_languages)
     }));
     applying.await?
 }

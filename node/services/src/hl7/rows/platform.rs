@@ -6,7 +6,7 @@ use tessera_api::intake::{IntakePatient, ReportRow, ReportRowStatus, VisitRow, V
 use tessera_api::internal::WithAge;
 use tessera_hl7::v3::{self, Status, VisitEvent};
 
-use super::messages::{Row, Stage, Writer, escape, escape_prose, escape_text, flag, write_report};
+use super::messages::{Doctors, Row, Stage, Writer, escape, escape_prose, escape_text, flag, stated, write_report};
 use crate::hl7::intake::digest;
 
 /// The items that are remembered of one request. With as many new ones, they fit in a message.
@@ -242,6 +242,9 @@ pub struct Document {
     report_number: String,
     item_code: String,
     series: String,
+    /// The row has the auditor. Stored receipts do not cover this name, so a repeat is recognised without it.
+    #[serde(skip)]
+    author: String,
 }
 
 impl Document {
@@ -263,8 +266,8 @@ impl Document {
             impression: Some(it.impression),
             pdf: None,
         };
-        let v3::Document { is_replacement, report_number, item_code, series, .. } = it;
-        Self { row, key, is_replacement, report_number, item_code, series }
+        let v3::Document { is_replacement, report_number, item_code, series, author, .. } = it;
+        Self { row, key, is_replacement, report_number, item_code, series, author }
     }
 }
 
@@ -278,12 +281,18 @@ impl Row for Document {
         &self.row.changed
     }
 
+    /// The reader has dropped its placeholders.
+    fn may_have_had_placeholder(&self) -> bool {
+        true
+    }
+
     fn write(&self, out: &mut Writer<'_>, last: Stage) -> Result<(&'static str, Stage)> {
         // It corrects a report under another number. Without its own, it meets the order's reports, and a person
         // is asked which one it replaces.
         let is_renumbered = self.is_replacement && last == Stage::Other;
         let number = if is_renumbered && self.row.order_id.is_some() { "" } else { self.report_number.as_str() };
         let last = if is_renumbered { Stage::Withdrawn } else { last };
-        write_report(&self.row, [number, self.item_code.as_str(), self.series.as_str()], out, last)
+        let doctors = Doctors { author: &self.author, auditor: stated(&self.row.author).unwrap_or_default() };
+        write_report(&self.row, [number, self.item_code.as_str(), self.series.as_str()], doctors, out, last)
     }
 }

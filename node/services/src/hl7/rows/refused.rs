@@ -44,6 +44,8 @@ pub enum Posted<'a> {
 pub struct RowHead {
     pub changed: String,
     patient: IntakePatient,
+    order_id: Option<String>,
+    accession: Option<String>,
 }
 
 fn label(text: &str) -> String {
@@ -80,13 +82,28 @@ impl<'a> Posted<'a> {
         }
     }
 
-    /// Those that can be read, for the audit trail.
+    /// Those that can be read. If the sender's settings find none, which may be the cause, the standard's are used.
     pub fn patient_ids(self, dialect: &Dialect) -> Vec<String> {
         match self {
             Self::Soap { content_type, body } => {
-                dialect.open(body, content_type).map(|opened| opened.patient_ids).unwrap_or_default()
+                let standard = Dialect { charset: dialect.charset, ..Dialect::default() };
+                let mut readings = [dialect, &standard].into_iter().filter_map(|way| way.open(body, content_type).ok());
+                readings
+                    .find(|opened| !opened.patient_ids.is_empty())
+                    .map(|opened| opened.patient_ids)
+                    .unwrap_or_default()
             }
             Self::Json(_) => self.row_head().map(|head| head.patient.id).into_iter().collect(),
+        }
+    }
+
+    /// The order and accession numbers that can be read.
+    pub fn order_numbers(self, dialect: &Dialect) -> Vec<String> {
+        match self {
+            Self::Soap { content_type, body } => dialect.order_numbers(body, content_type),
+            Self::Json(_) => {
+                self.row_head().into_iter().flat_map(|head| [head.order_id, head.accession]).flatten().collect()
+            }
         }
     }
 

@@ -48,7 +48,7 @@ fn bilingual(text: &Message) -> String {
     if chinese == text.as_str() { chinese } else { format!("{chinese} ({})", text.as_str()) }
 }
 
-fn bilingual_note(note: &str) -> String {
+pub(super) fn bilingual_note(note: &str) -> String {
     let whole = Message::from(note);
     bilingual(&if whole.is_coded() { whole } else { Message::from_stored(note) })
 }

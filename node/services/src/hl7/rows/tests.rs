@@ -5,7 +5,9 @@ use serde_json::{Value, json};
 use tessera_api::intake::{OrderRow, PatientRow, ReportRow, VisitRow};
 use tessera_api::internal::WithAge;
 use tessera_hl7::{Event, Message, OrderAction, Profile, REMOVED, ReportContent, ReportStatus, VisitChange, Zone};
+use tessera_site::features::reports::{FeedKind, FeedMessage};
 
+use super::former::stage_after;
 use super::messages::{Row, Stage, Writer};
 
 /// 2026-01-05 08:00 in China.
@@ -103,6 +105,69 @@ fn a_report_that_nobody_audited_is_not_signed() {
         let row = json!({"accession": "A1", "status": "final", "issued": issued, "author": author, "findings": "无"});
         let Event::Reports(_, reports) = read::<ReportRow>(row, &mut Stage::Other) else { panic!("not a report") };
         assert_eq!(reports[0].status, expected, "{author} {issued}");
+    }
+}
+
+#[test]
+fn the_auditor_is_not_the_author() {
+    for (names, author, signature) in
+        [("张三、李四", "张三", "\n\n审核医师:\n李四"), ("无、李四", "", "\n\n审核医师:\n李四"), ("张三", "张三", "")]
+    {
+        let row = json!({"accession": "A1", "status": "final", "issued": "2026-01-05", "author": names, "impression": "结节"});
+        let Event::Reports(_, reports) = read::<ReportRow>(row, &mut Stage::Other) else { panic!("not a report") };
+        assert_eq!(reports[0].author, author);
+        assert!(reports[0].contents == [ReportContent::Text(format!("诊断意见:\n结节{signature}"))], "{names}");
+    }
+}
+
+#[test]
+fn a_report_under_a_placeholder_is_corrected_withdrawn_or_repeated() {
+    let message = |kind: FeedKind, content: u8| FeedMessage {
+        kind,
+        order: Default::default(),
+        issued: "20260105070000".to_owned(),
+        sent: "20260105080000".to_owned(),
+        received_ms: 0,
+        content: [content; 32],
+        objects: Vec::new(),
+    };
+    for (filed, content, status, expected) in [
+        (FeedKind::Final, 1, "final", ReportStatus::Final),
+        (FeedKind::Final, 2, "final", ReportStatus::Corrected),
+        (FeedKind::Final, 2, "withdrawn", ReportStatus::Withdrawn),
+        (FeedKind::Final, 2, "preliminary", ReportStatus::Withdrawn),
+        (FeedKind::Correction, 1, "final", ReportStatus::Corrected),
+        (FeedKind::Withdrawal, 2, "final", ReportStatus::Corrected),
+    ] {
+        let row =
+            json!({"order_id": "-", "accession": "A1", "status": status, "issued": "2026-01-05", "impression": "结节"});
+        let mut first = Stage::Other;
+        read::<ReportRow>(row.clone(), &mut first);
+        let mut stage = stage_after(&message(filed, 1), &message(FeedKind::Final, content), first);
+        let Event::Reports(_, reports) = read::<ReportRow>(row, &mut stage) else { panic!("not a report") };
+        assert_eq!(reports[0].status, expected, "{filed:?} {content} {status}");
+    }
+}
+
+#[test]
+fn an_order_under_a_placeholder_is_cancelled_by_its_accession_number() {
+    let row = json!({"order_id": "无", "accession": "A1", "status": "cancelled"});
+    let Event::Orders(_, orders) = read::<OrderRow>(row, &mut Stage::Scheduled) else { panic!("not an order") };
+    assert_eq!((orders[0].accession.as_str(), orders[0].action), ("A1", OrderAction::Cancel));
+}
+
+#[test]
+fn warnings_are_in_both_languages() {
+    for warning in [
+        super::MAY_HAVE_MOVED,
+        tessera_hl7::internal::UNAUDITED,
+        "this links nobody: send a resident ID number",
+        "the resident ID number and the message disagree on sex",
+        "the study has not arrived; the report will be attached when it does",
+    ] {
+        let both = super::soap::bilingual_note(warning);
+        let chinese = both.strip_suffix(&format!(" ({warning})")).expect(warning);
+        assert!(!chinese.is_ascii() && !chinese.contains(" the "), "{both}");
     }
 }
 

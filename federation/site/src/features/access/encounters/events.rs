@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use tessera_policy::Identifier;
+use tessera_policy::internal::is_placeholder_number;
 
 use super::{Encounters, Visit};
 use crate::features::encounter_book::EncounterError;
@@ -88,6 +89,12 @@ impl Encounters {
         let (mut all, ends) = (Vec::<Reported>::new(), |it: &Reported| it.event == VisitEvent::Ended);
         for alias in self.input.aliases(&visit.patient)? {
             all.extend(self.reported(program, &alias)?);
+        }
+        // Releases up to 0.4 stored a placeholder as the visit's number.
+        for reported in &mut all {
+            if is_placeholder_number(&reported.reference) {
+                reported.reference.clear();
+            }
         }
         // A discharge without a visit number ends every visit.
         all.retain(|it| !sent.is_empty() && (it.reference == visit.reference || (it.reference.is_empty() && ends(it))));

@@ -1,6 +1,7 @@
 //! Keeps a visit's encounters in step with the hospital information system: admission, transfer and discharge.
 
 use tessera_policy::Identifier;
+use tessera_policy::internal::is_placeholder_number;
 
 use super::{Encounters, OpenEncounter};
 use crate::features::encounter_book::{Encounter, EncounterError};
@@ -30,6 +31,8 @@ impl Encounters {
     fn of_visit(&self, program: &Caller, visit: &Visit) -> Result<Vec<Encounter>> {
         let is_meant = |it: &Encounter| match visit.reference.trim() {
             "" => it.opened_by == program.user,
+            // Releases up to 0.4 took a placeholder for the visit's number, although another field had the real one.
+            _ if !it.reference.is_empty() && is_placeholder_number(&it.reference) => it.opened_by == program.user,
             reference => it.reference == reference,
         };
         let open = self.book.closable(Some(&self.input.aliases(&visit.patient)?));

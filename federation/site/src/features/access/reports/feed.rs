@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use tessera_policy::internal::is_placeholder_number;
 
 use super::{Reports, current};
 use crate::catalogue::{self, ObjectRecord, Retirement, StudyRecord, retired};
@@ -73,11 +74,17 @@ pub enum Admission {
     Replaced,
 }
 
+/// A placeholder states nothing, although releases up to 0.4 stored it as a number.
 fn agree((one, other): (&str, &str)) -> bool {
-    one.is_empty() || other.is_empty() || one == other
+    one == other || is_placeholder_number(one) || is_placeholder_number(other)
 }
 
 impl FeedMessage {
+    fn has_placeholder(&self) -> bool {
+        let mut numbers = self.order.iter().flat_map(|part| part.lines());
+        numbers.any(|number| !number.is_empty() && is_placeholder_number(number))
+    }
+
     fn has_same_numbers(&self, other: &Self) -> bool {
         self.order.iter().zip(&other.order).all(|(one, other)| one.lines().zip(other.lines()).take(1).all(agree))
     }
@@ -161,6 +168,17 @@ pub fn texts_before(reports: &Reports, study: &StudyRecord, report: &FeedMessage
     }
     objects.retain(is_text);
     Ok(objects)
+}
+
+/// The study's last message about the same report, if that was filed under a placeholder for one of its numbers.
+pub fn last_under_placeholder(
+    reports: &Reports,
+    study: &StudyRecord,
+    report: &FeedMessage,
+) -> Result<Option<FeedMessage>> {
+    let mut alike = reports.messages(study)?;
+    alike.retain(|earlier| earlier.has_placeholder() && earlier.is_same_order(report));
+    Ok(alike.into_iter().max_by_key(|earlier| (earlier.sent.clone(), earlier.received_ms)))
 }
 
 impl Reports {

@@ -6,6 +6,7 @@ use tessera_clinical::Day;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::RecognitionId;
 use tessera_policy::Identifier;
+use tessera_policy::internal::is_placeholder_number;
 
 use crate::features::identity::PatientRecord;
 use crate::features::work_items::OrderId;
@@ -85,8 +86,11 @@ impl OrderDetails {
     }
 
     /// The order numbers that both have decide, or else the accession number. Several procedures can share them.
+    /// A placeholder, which releases up to 0.4 stored, is no number.
     pub(super) fn is_same_order(&self, other: &Self) -> bool {
-        let agree = |one: &String, other: &String| (!one.is_empty() && !other.is_empty()).then(|| one == other);
+        let agree = |one: &String, other: &String| {
+            (!is_placeholder_number(one) && !is_placeholder_number(other)).then(|| one == other)
+        };
         match (agree(&self.placer_number, &other.placer_number), agree(&self.filler_number, &other.filler_number)) {
             (None, None) => agree(&self.accession, &other.accession).unwrap_or(false),
             (placer, filler) => placer != Some(false) && filler != Some(false),

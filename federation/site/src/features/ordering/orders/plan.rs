@@ -9,6 +9,7 @@ use tessera_clinical::Day;
 use tessera_clinical::mapping::{Doubt, Mapping};
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::Identifier;
+use tessera_policy::internal::is_placeholder_number;
 use tessera_storage::engine::Batch;
 
 use super::order::ID_CHARS_MAX;
@@ -52,10 +53,11 @@ pub(super) fn study_uid(id: OrderId) -> String {
     format!("2.25.{uuid}")
 }
 
-/// An order's details without the numbers that the node chose.
+/// An order's details without the numbers that the node chose, or a placeholder for its accession number.
 pub(super) fn stated(order: &Order) -> OrderDetails {
     let (mut details, made) = (order.details.clone(), short_id(order.id));
-    if [&made, &details.placer_number, &details.filler_number].contains(&&details.accession) {
+    let is_chosen = [&made, &details.placer_number, &details.filler_number].contains(&&details.accession);
+    if is_chosen || is_placeholder_number(&details.accession) {
         details.accession.clear();
     }
     for id in [&mut details.requested_procedure_id, &mut details.step_id] {
