@@ -11,7 +11,7 @@ use crate::catalogue::sources::{self, Sourced, Standing};
 use crate::catalogue::{self, Description, backlog, declared};
 use crate::features::harvest::{Answer, AssignmentRow, Change, Harvests, Method, PacsClient, PacsError, Query};
 use crate::internal::{IssuerState, SourceIssuer, decide_issuer, source_issuers};
-use crate::tests::harness::{A, QUIET_PERIOD_MS, World, image_of, object, patient, ready, site_id};
+use crate::tests::harness::{A, HOUR_MS, QUIET_PERIOD_MS, World, image_of, object, patient, ready, site_id};
 use crate::{Caller, lock};
 
 const CLOUD: &str = "PACS";
@@ -383,12 +383,38 @@ impl Scene {
 
 #[test]
 fn a_study_that_an_earlier_release_gave_to_the_adding_hospital_waits_for_a_person() {
-    for (fault, reason) in [(Fault::None, "changed"), (Fault::NoImages, "unmatched")] {
-        let scene = Scene::upgraded_with_image_from("T");
+    let scene = Scene::upgraded_with_image_from("T");
+    scene.rescan();
+    scene.rescan();
+    assert_eq!((scene.filed(STUDY).as_str(), scene.reasons_to_wait()), ("", vec!["changed"]));
+}
+
+#[test]
+fn an_earlier_releases_assignment_stands_until_the_cloud_shows_another_hospital() {
+    for (fault, institution, filed_at_last) in [
+        (Fault::NoImages, "A", "hospital-a HOSPITAL-A"),
+        (Fault::NoImages, "East", "hospital-a HOSPITAL-A"),
+        (Fault::NoImages, "T", ""),
+        (Fault::NoSeries, "T", ""),
+    ] {
+        let case = format!("{fault:?}, {institution}");
+        let scene = Scene::upgraded_with_image_from(institution);
         lock(&scene.pacs).fault = fault;
-        scene.rescan();
-        scene.rescan();
-        assert_eq!((scene.filed(STUDY).as_str(), scene.reasons_to_wait()), ("", vec![reason]), "{fault:?}");
+        for _ in 0..2 {
+            scene.rescan();
+            assert_eq!(scene.filed(STUDY), "hospital-a HOSPITAL-A", "{case}");
+            assert!(scene.reasons_to_wait().is_empty(), "{case}");
+        }
+
+        // The routine pass over the dated studies does not ask again.
+        lock(&scene.pacs).fault = Fault::None;
+        lock(&scene.pacs).described_objects = 0;
+        scene.world.executor.advance(25 * HOUR_MS);
+        scene.change(Change::Resume);
+        assert_eq!(lock(&scene.pacs).described_objects, 0, "{case}");
+
+        assert!(scene.rescan() > 0, "{case}");
+        assert_eq!(scene.filed(STUDY), filed_at_last, "{case}");
     }
 }
 

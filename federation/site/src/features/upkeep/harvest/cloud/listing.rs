@@ -7,8 +7,10 @@ use tessera_storage::engine::Batch;
 
 use super::super::job::Scope;
 use super::super::session::Session;
+use super::older_rule::{self, Basis};
 use super::origin::{self, Origin, source};
-use super::{HarvestError, Harvests, Result, normalised, older_rule};
+use super::table::folded;
+use super::{HarvestError, Harvests, Result, normalised};
 use crate::catalogue::declared::{self, Listing, Presence, State};
 use crate::catalogue::sources::{self, Source, Sourced, Standing, Target};
 use crate::catalogue::{self, Description, LocalPatient, numberings, removal, stated_issuers};
@@ -37,6 +39,16 @@ fn is_stated_by(listed: &Description, source: &Source) -> bool {
     is_same_institution && listed.issuer == source.issuer && listed.accession == source.accession
 }
 
+fn fingerprints(listed: &[Listing], basis: Basis) -> Vec<[u8; 16]> {
+    listed.iter().take(SOURCES_MAX).map(|listing| basis.fingerprint(listing)).collect()
+}
+
+/// Whether a pass takes a record's sources without asking the cloud.
+fn is_current(known: &Sourced, listing: &Listing, scope: Scope) -> bool {
+    known.fingerprints == [Basis::Read.fingerprint(listing)]
+        || (scope != Scope::Everything && known.fingerprints == [Basis::Kept.fingerprint(listing)])
+}
+
 impl Harvests {
     /// Brings the catalogue up to date with one study of a cloud.
     pub(in crate::features) async fn take_from_cloud(
@@ -50,9 +62,9 @@ impl Harvests {
         let (view, uid, cloud) = (self.catalogue.view(), listing.description.study.clone(), settings.device.as_str());
         let placing = self.lock_study(&uid).await;
         let reading = match sources::get(view, cloud, &uid)? {
-            Some(known) if known.fingerprints == [older_rule::tagged(&listing)] => Reading::from(known),
+            Some(known) if is_current(&known, &listing, scope) => Reading::from(known),
             // It has changed, or another hospital has a study with the same UID.
-            Some(known) if !older_rule::has_read(&known, std::slice::from_ref(&listing)) => {
+            Some(known) if !older_rule::is_unconfirmed(&known, std::slice::from_ref(&listing)) => {
                 let mut all = pacs.study(&uid).await?.unwrap_or_default();
                 if all.iter().all(|it| it.fingerprint != listing.fingerprint) {
                     all.push(listing.clone());
@@ -126,14 +138,13 @@ impl Harvests {
         let (newest, mut found) = (Day::at(self.now_ms(), 0).plus(1), BTreeSet::new());
         record.day =
             listed.iter().filter_map(|it| Day::parse(&it.description.study_date)).filter(|it| *it <= newest).max();
-        let fingerprints = Vec::from_iter(listed.iter().take(SOURCES_MAX).map(older_rule::tagged));
         let are_named = listed.iter().all(|listing| !listing.description.institution.is_empty());
-        if are_named && record.fingerprints == fingerprints {
+        if are_named && record.fingerprints == fingerprints(listed, Basis::Read) {
             return Ok(Reading::from(record));
         }
         let mut other_patient = None;
         let mut is_unknown = false;
-        let mut is_postponed = false;
+        let mut basis = Basis::Read;
         for listing in listed.iter().take(SOURCES_MAX) {
             let stated = &listing.description;
             // Nothing has been added to a single series, and several patients' series cannot be told apart.
@@ -143,7 +154,10 @@ impl Harvests {
             }
             let series = pacs.described_series(uid).await?;
             if series.is_empty() {
-                // What is known stands until the next pass.
+                // What is known stands. A listing that has changed is read again at the next pass.
+                if older_rule::is_unconfirmed(&record, listed) {
+                    record.fingerprints = fingerprints(listed, Basis::Kept);
+                }
                 return Ok(Reading::from(record));
             }
             if listed.len() > 1 {
@@ -158,8 +172,7 @@ impl Harvests {
                 }
                 Origin::Unread(names) if self.still_stands(&record, stated, &names)? => {
                     found.extend(record.sources.iter().cloned());
-                    // The older rule's answer outlasts one failure to read the images, but is not confirmed by it.
-                    is_postponed = older_rule::has_assigned(&record);
+                    basis = Basis::Kept;
                 }
                 Origin::Unread(names) => {
                     found.extend(names.iter().map(|name| source(name, &Description::default())));
@@ -177,14 +190,15 @@ impl Harvests {
         record.sources = self.with_agreeing_sources(&record, listed, found)?;
         // Without fingerprints it is read again at each pass.
         record.fingerprints =
-            if is_unknown || is_postponed || other_patient.is_some() { Vec::new() } else { fingerprints };
+            if is_unknown || other_patient.is_some() { Vec::new() } else { fingerprints(listed, basis) };
         Ok(Reading { record, other_patient })
     }
 
-    /// Whether the sources from before an addition hold for a study whose images cannot be read.
+    /// Whether the known sources hold for a study whose images cannot be read: nothing points to another hospital.
     fn still_stands(&self, known: &Sourced, stated: &Description, names: &BTreeSet<String>) -> Result<bool> {
-        let is_known =
-            |name: &String| name.is_empty() || known.sources.iter().any(|source| source.institution == *name);
+        let is_known = |name: &String| {
+            name.is_empty() || known.sources.iter().any(|source| folded(&source.institution) == folded(name))
+        };
         if known.fingerprints.is_empty() || !names.iter().all(is_known) {
             return Ok(false);
         }

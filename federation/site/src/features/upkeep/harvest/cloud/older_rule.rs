@@ -1,8 +1,8 @@
-//! Has each study that release 0.4 assigned by its description judged once by its images.
+//! Has each study that release 0.4 assigned by its description judged by its images.
 //!
-//! A record keeps the fingerprints of the listings that it was read from. Those of release 0.4 lack a tag, so they
-//! match no listing, and the next pass or confirmation reads the study again. The state is in the record itself, so it
-//! survives a restart, a restore and a site's move.
+//! A record keeps the fingerprints of the listings that it was read from, each with a tag that says how. Those of
+//! release 0.4 lack a tag, so the next pass or confirmation reads the study again. The state is in the record itself,
+//! so it survives a restart, a restore and a site's move.
 
 use std::collections::BTreeSet;
 
@@ -10,24 +10,37 @@ use super::{Harvests, Result};
 use crate::catalogue::declared::Listing;
 use crate::catalogue::sources::{Source, Sourced};
 
-/// It replaces a fingerprint's first bytes, and is part of the disk format.
-const TAG: &[u8] = b"images";
-
-/// A listing's fingerprint as a record keeps it.
-pub(super) fn tagged(listing: &Listing) -> [u8; 16] {
-    let mut fingerprint = listing.fingerprint;
-    fingerprint[..TAG.len()].copy_from_slice(TAG);
-    fingerprint
+/// How a record's sources relate to its listings.
+#[derive(Clone, Copy)]
+pub(super) enum Basis {
+    /// They were read from the study's series or images.
+    Read,
+    /// The cloud did not tell, so the earlier ones stand. Only a complete pass or a confirmation asks again.
+    Kept,
 }
 
-/// Whether a record's sources may be those of an addition.
-pub(super) fn has_assigned(record: &Sourced) -> bool {
-    record.fingerprints.iter().any(|fingerprint| !fingerprint.starts_with(TAG))
+impl Basis {
+    /// It replaces a fingerprint's first bytes, which leaves 80 bits, and is part of the disk format.
+    const fn tag(self) -> &'static [u8] {
+        match self {
+            Self::Read => b"images",
+            Self::Kept => b"unread",
+        }
+    }
+
+    /// A listing's fingerprint as a record keeps it.
+    pub(super) fn fingerprint(self, listing: &Listing) -> [u8; 16] {
+        let mut fingerprint = listing.fingerprint;
+        fingerprint[..self.tag().len()].copy_from_slice(self.tag());
+        fingerprint
+    }
 }
 
-/// Whether release 0.4 read a record from these very listings.
-pub(super) fn has_read(record: &Sourced, listed: &[Listing]) -> bool {
-    record.fingerprints.iter().eq(listed.iter().map(|listing| &listing.fingerprint))
+/// Whether a record is of these very listings, but its sources may be those of an addition.
+pub(super) fn is_unconfirmed(record: &Sourced, listed: &[Listing]) -> bool {
+    let untagged = listed.iter().map(|listing| listing.fingerprint);
+    let kept = listed.iter().map(|listing| Basis::Kept.fingerprint(listing));
+    record.fingerprints.iter().copied().eq(untagged) || record.fingerprints.iter().copied().eq(kept)
 }
 
 impl Harvests {
@@ -39,7 +52,7 @@ impl Harvests {
         listed: &[Listing],
         found: BTreeSet<Source>,
     ) -> Result<BTreeSet<Source>> {
-        if !has_read(known, listed) || found == known.sources || self.indexed(known)?.is_none() {
+        if !is_unconfirmed(known, listed) || found == known.sources || self.indexed(known)?.is_none() {
             return Ok(found);
         }
         let both = &found | &known.sources;
