@@ -19,6 +19,7 @@ use tessera_storage::engine::{Batch, View};
 
 pub use forwarded::is_picture;
 pub(super) use forwarded::note_equipment;
+pub(crate) use origin::has_routine_title;
 pub use records::{Algorithm, Content, Failure, Figures, Job, Mode, Output, Rule, Task, Verdict};
 pub(crate) use source::{folded, narrow};
 pub(crate) use uncertain::{differs, note_early, review_held};

@@ -48,6 +48,12 @@ const EXEMPT_CLASSES: [&str; 2] = ["88.59", "88.67"];
 /// These do not tell what was examined.
 const GENERAL_MODALITIES: [&str; 9] = ["", "OT", "SC", "SR", "DOC", "SEG", "PR", "RTSTRUCT", "M3D"];
 
+/// Whether a series is named like the dose report or protocol page that a scanner adds to each examination.
+pub(crate) fn has_routine_title(series: &Description) -> bool {
+    let title = series.series_description.to_uppercase();
+    ROUTINE_TITLES.iter().any(|routine| title.contains(routine))
+}
+
 /// What an object claims to be.
 enum Claim {
     Acquired,
@@ -60,12 +66,12 @@ enum Claim {
 
 impl Claim {
     fn of(object: &ObjectRecord, image_type: &str) -> Self {
-        let (it, title) = (&object.description, object.description.series_description.to_uppercase());
+        let it = &object.description;
         let has = |word: &str| image_type.split(['\\', ' ', '_']).any(|it| it.eq_ignore_ascii_case(word));
         let is_planar = matches!(&*it.modality, "CR" | "DX" | "MG" | "US" | "ES" | "XA" | "RF");
         if has_result_class(object) && !is_picture(object) {
             Self::Derived
-        } else if ROUTINE_TITLES.iter().any(|it| title.contains(it)) {
+        } else if has_routine_title(it) {
             Self::Routine
         } else if is_planar && (is_picture(object) || has("SECONDARY")) {
             Self::Captured

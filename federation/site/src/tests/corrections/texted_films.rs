@@ -291,6 +291,27 @@ fn what_needs_judgement_is_left_to_the_desk_with_its_reason() {
 }
 
 #[test]
+fn a_dose_report_in_the_pacs_is_not_left_to_the_desk() {
+    check_unsent(&[(
+        |hospital| {
+            let scene = &hospital.scene;
+            let mut listed = listing("X");
+            for (number, modality, title) in [(2, "SR", "X-Ray Radiation Dose Report"), (3, "OT", "Patient Protocol")] {
+                let description = Description {
+                    series: format!("{NEW}.{number}"),
+                    modality: modality.into(),
+                    series_description: title.into(),
+                    ..listed.description.clone()
+                };
+                listed.series.push(SeriesRecord { description, objects: 1 });
+            }
+            scene[A].base.catalogue.declare("PACS", "hospital-a", &listed, scene.now().0).unwrap();
+        },
+        None,
+    )]);
+}
+
+#[test]
 fn the_desk_sees_every_present_caution_also_without_a_subscription() {
     let hospital = Hospital::of(Scene::linked());
     hospital.report(NEW);

@@ -7,6 +7,7 @@ use tessera_clinical::facts::is_report;
 use tessera_storage::engine::View;
 
 use crate::Result;
+use crate::catalogue::algorithms::has_routine_title;
 use crate::catalogue::declared::{self, Presence};
 use crate::catalogue::{self, StudyRecord};
 
@@ -25,7 +26,8 @@ pub(super) fn may_have_unretrieved_report(view: &dyn View, study: &StudyRecord) 
         return Ok(entry.is_unsettled() || declared::is_incomplete(view, uid)?);
     }
     for series in catalogue::series_of(view, uid)? {
-        let may_be_report = REPORT_MODALITIES.contains(&series.description.modality.as_str());
+        let may_be_report = REPORT_MODALITIES.contains(&series.description.modality.as_str())
+            && !has_routine_title(&series.description);
         if may_be_report && declared::objects_held(view, &series.description)? < series.objects.max(1) {
             return Ok(true);
         }
