@@ -121,7 +121,7 @@ pub struct SendDone {
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct FailedObject {
     pub sop_instance: String,
-    /// The DIMSE status, such as `0xA700`.
+    /// The DIMSE status, such as `0xA700`, or `withheld` for a report whose critical finding was withdrawn.
     pub status: String,
     pub comment: String,
 }

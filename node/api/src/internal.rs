@@ -28,3 +28,6 @@ pub use crate::texted_films::{
     FilmSubscription, FilmSubscriptions, IssuedFilmSubscription, NewFilmSubscription, TextedFilmApi, UnsentFilm,
     UnsentFilmReason,
 };
+
+/// The status of a report that a send left out because its critical finding was withdrawn.
+pub const WITHHELD_STATUS: &str = "withheld";

@@ -335,6 +335,7 @@ mod tests {
     use tessera_site::internal::keep_withdrawal_marks;
 
     use super::*;
+    use crate::internal::withheld_among;
     use crate::testing::{Bench, copy_id, data_set, manifest, whole};
 
     #[test]
@@ -366,5 +367,30 @@ mod tests {
         let marks = [0, 1].map(|first| Reading { first, count: 0, character_set: "FINDING WITHDRAWN".into() });
         keep_withdrawal_marks(catalogue, &manifest(&id, &files), &marks).expect("the marks");
         assert_eq!(warned(), [true]);
+    }
+
+    #[test]
+    fn a_sender_is_told_of_a_withheld_report_until_it_is_corrected() {
+        let bench = Bench::default();
+        let catalogue = bench.archive.catalogue();
+        bench.device_sends(&data_set("1.2.3", "1.2.3.1.1", "chest"));
+        let study = catalogue::study(catalogue.view(), "1.2.3").expect("the catalogue").expect("the study");
+        let write = |sop: &str, replaces: &[[&str; 3]]| {
+            let content = Content::Text("气胸".into());
+            let document =
+                Document { title: "报告".into(), author: "王".into(), time: "2026-01-31 08:00".into(), content };
+            report::write_replacing(&subject_of(&study), &format!("{sop}.1"), sop, &document, replaces)
+                .expect("a report")
+        };
+        let files = [write("1.2.4", &[]), write("1.2.5", &[["1.2.4.1", "1.2.840.10008.5.1.4.1.1.88.11", "1.2.4"]])];
+        let id = copy_id("county-b", 1, 1);
+        whole(&bench.archive, &id, &files);
+        let mark = Reading { first: 0, count: 0, character_set: "FINDING WITHDRAWN".into() };
+        keep_withdrawal_marks(catalogue, &manifest(&id, &files), &[mark]).expect("the mark");
+
+        let mut objects = copies::objects(catalogue.view(), &id, None).expect("objects");
+        assert!(withheld_among(&bench.archive, &objects).expect("reports").is_empty());
+        objects.retain(|object| object.description.sop_instance == "1.2.4");
+        assert_eq!(withheld_among(&bench.archive, &objects).expect("reports"), ["1.2.4"]);
     }
 }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use tessera_api::devices::{DeviceShown, EchoDone, NewDevice, SendCall, SendDone, TlsFiles};
+use tessera_api::internal::WITHHELD_STATUS;
 use tessera_api::{self as api, client};
 use tessera_base::say;
 use tessera_base::say::{say, tell};
@@ -79,7 +80,13 @@ pub async fn send(options: cli::SendStudy) -> anyhow::Result<()> {
             tell!("under patient ID {id} of {issuer}, marked GX with disclosure {sharing_id}");
         }
     }
-    for failure in &done.failures {
+    if done.failures.iter().any(|failure| failure.status == WITHHELD_STATUS) {
+        say::error(&say::localised(&message!(
+            "the report was not sent, because a critical finding was withdrawn; send the study again once its signer \
+             has corrected it"
+        )));
+    }
+    for failure in done.failures.iter().filter(|failure| failure.status != WITHHELD_STATUS) {
         say::error(&format!("not stored: {}: status {} {}", failure.sop_instance, failure.status, failure.comment));
     }
     anyhow::ensure!(

@@ -34,6 +34,8 @@ export const DEVICE_TEXT = {
   sendingTo: ['Sending to {device}…', '正在发送到 {device}…'],
   sentSoFar: ['{done} of {total} objects', '已发送 {done} / {total} 个文件'],
   sentAll: ['All {total} objects were sent to {device}.', '全部 {total} 个文件已发送到 {device}。'],
+  sentWithoutReport: ['The images were sent to {device}, but the report was not.', '图像已发送到 {device}，报告未发送。'],
+  reportWithheld: ['A critical finding was withdrawn or disputed after the report was signed. Send the study again once its signer has corrected the report.', '报告签发后，该检查的危急值已撤回或经复核否定。请在签发医师更正报告后重新发送。'],
   sentPartly: ['{device} stored only {sent} of {total} objects. Tell an administrator.', '{device} 仅保存了 {sent} / {total} 个文件，请联系管理员。'],
   sentUnder: ['Find the study there under patient ID {id}.', '请在该系统中用患者号 {id} 查找。'],
   sentWithWarnings: ['It reported warnings for {count} objects.', '其中 {count} 个文件收到警告。'],

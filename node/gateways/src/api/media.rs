@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use tessera_api::Error;
 use tessera_api::permission::Permission;
 use tessera_archive::access::{Access, AccessError, RequestContext, StudyAccess};
+use tessera_archive::internal::objects_to_read;
 use tessera_consensus::SiteId;
 use tessera_dicom::render::Window;
 use tessera_services::Context;
@@ -69,7 +70,7 @@ fn failed(error: HttpError) -> Problem {
 
 /// The images, the current reports and the paperwork that was filed with them. Blocks for the disk.
 fn export_of(access: &Access, proof: &StudyAccess, site: SiteId) -> tessera_api::Result<Export> {
-    let (archive, mut objects) = (access.archive(), access.objects(proof, None, None)?);
+    let (archive, mut objects) = (access.archive(), objects_to_read(access, proof, None)?);
     let standings = archive.report_standings(&objects);
     objects.retain(|it| match standings.get(&it.description.sop_instance) {
         None | Some(Standing::Current) => true,

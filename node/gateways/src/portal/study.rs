@@ -6,8 +6,8 @@ use std::sync::Arc;
 use axum::body::Body;
 use serde::Serialize;
 use tessera_archive::Archive;
-use tessera_archive::access::{Access, AccessError, RequestContext, StudyAccess};
-use tessera_archive::internal::objects_to_read;
+use tessera_archive::access::{Access, RequestContext, StudyAccess};
+use tessera_archive::internal::{objects_to_read, withheld_among};
 use tessera_archive::reports::StoredReport;
 use tessera_base::time::rfc3339;
 use tessera_dicom::charset::display_name;
@@ -18,7 +18,6 @@ use tessera_services::media::Export;
 use tessera_services::reporting::transcript;
 use tessera_site::catalogue::{ObjectRecord, StudyRecord};
 use tessera_site::features::film::{FilmError, Visit};
-use tessera_site::internal::without_withdrawn_findings;
 
 use super::{Portal, PortalError, Result};
 use crate::http::{
@@ -266,11 +265,11 @@ impl Portal {
 
     /// A ZIP archive. Each DICOM file has the sharing mark, with the ID of the film or the expert link.
     pub async fn download(self: &Arc<Self>, visit: &Visit, is_signed: bool) -> Result<Body> {
-        let files = |_: &Self, archive: &Archive, objects: Vec<ObjectRecord>| -> Result<Vec<ObjectRecord>> {
-            let current = archive.with_current_reports(objects);
-            Ok(without_withdrawn_findings(archive.catalogue().view(), current).map_err(AccessError::from)?)
+        let files = |_: &Self, archive: &Archive, objects: Vec<ObjectRecord>| -> Result<(Vec<ObjectRecord>, bool)> {
+            let needs_pages = !withheld_among(archive, &objects)?.is_empty();
+            Ok((archive.with_current_reports(objects), needs_pages))
         };
-        let objects = self.read(visit, None, files).await?;
+        let (objects, needs_pages) = self.read(visit, None, files).await?;
         let (turn, share) = self.workload.download_turn(&self.workload.archives, &visit.link.id).await?;
         let now = self.service.record_download(visit, objects.len()).await?;
         let time = format!("{}+0000", rfc3339(now.0).replace(|it: char| !it.is_ascii_digit(), ""));
@@ -280,7 +279,8 @@ impl Portal {
             sharing_id: Some(visit.sharing_id().to_owned()),
             ..Correction::default()
         };
-        if !is_signed {
+        // Only the pages of signed media can carry a report's warning.
+        if !is_signed && !needs_pages {
             let archive = self.access.archive().clone();
             let write = move |sink: &mut Sink| {
                 let _share = share;

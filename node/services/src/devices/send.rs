@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use tessera_api::devices::{FailedObject, SendCall, SendDone};
+use tessera_api::internal::WITHHELD_STATUS;
 use tessera_api::progress::{Progress, Reporter};
 use tessera_archive::access::{Access, RequestContext};
 use tessera_archive::devices::Devices;
+use tessera_archive::internal::withheld_reports;
 use tessera_base::locked;
 use tessera_policy::{Purpose, Uid};
 use tessera_site::features::audit::Action;
@@ -114,9 +116,10 @@ impl Sends {
         self.site.users.accounts.admit_study_export(&caller, proof.study_uid()).await.map_err(ExportError::from)?;
         let (about, sent) = (proof.concerning(), (access.clone(), proof.clone()));
         let (services, site) = (self.site.clone(), caller.site.clone());
-        let (export, objects) = blocking(move || {
+        let (export, objects, withheld) = blocking(move || {
             let objects = access.objects(&proof, None, None)?;
-            Ok((Export::new(&services, access, proof, &site, Some(&typed), &objects)?, objects))
+            let withheld = withheld_reports(&access, &proof)?;
+            Ok((Export::new(&services, access, proof, &site, Some(&typed), &objects)?, objects, withheld))
         })
         .await?;
 
@@ -129,6 +132,7 @@ impl Sends {
             sharing_id: rewriting.sharing_id,
             ..SendDone::default()
         };
+        count_withheld(&mut done, withheld);
         let (audit, destination) = (&self.site.users.audit, message!("to {} at {}", device.title, device.address()));
         let detail = message!("{destination}: {} objects", done.objects);
         audit.log_export(&caller, &about, detail).await.map_err(ExportError::from)?;
@@ -153,6 +157,15 @@ fn validate(call: &SendCall) -> Result<(), SendError> {
     Ok(require_care(purpose).map_err(ExportError::from)?)
 }
 
+/// Counts them as objects that failed, so that no client takes the study for sent in full.
+fn count_withheld(done: &mut SendDone, reports: Vec<String>) {
+    done.objects += reports.len() as u64;
+    done.failed += reports.len() as u64;
+    for sop_instance in reports.into_iter().take(FAILURES_LISTED_MAX) {
+        done.failures.push(FailedObject { sop_instance, status: WITHHELD_STATUS.into(), comment: String::new() });
+    }
+}
+
 async fn transfer(mut storer: Storer, done: &mut SendDone, running: &Running<'_>) -> Result<(), ScuError> {
     running.report(done);
     while let Some((object, status)) = storer.next().await.transpose()? {
@@ -170,4 +183,18 @@ async fn transfer(mut storer: Storer, done: &mut SendDone, running: &Running<'_>
     }
     storer.release().await;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{SendDone, count_withheld};
+
+    #[test]
+    fn a_send_without_its_report_is_incomplete_and_says_why() {
+        let mut done = SendDone { objects: 3, ..SendDone::default() };
+        count_withheld(&mut done, vec!["1.2.4".into()]);
+        assert_eq!((done.objects, done.failed), (4, 1));
+        // The console knows this status.
+        assert_eq!(done.failures[0].status, "withheld");
+    }
 }

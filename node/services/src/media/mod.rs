@@ -29,6 +29,7 @@ use tessera_site::Site;
 use tessera_site::catalogue::renditions::derived_uid;
 use tessera_site::catalogue::{Description, ObjectRecord};
 use tessera_site::features::media::MediaSigner;
+use tessera_site::internal::without_withdrawn_findings;
 use tessera_site::ledger::Ledger;
 
 const FORMAT: &str = "tessera-media-1";
@@ -70,6 +71,7 @@ pub struct Export {
     /// Of a working copy.
     pub holder: Option<SiteId>,
     pub is_incomplete: bool,
+    /// A report whose critical finding was withdrawn is written only as text under its warning.
     pub objects: Vec<ObjectRecord>,
     pub mark: Option<Correction>,
 }
@@ -134,15 +136,21 @@ impl Export {
         }
     }
 
-    /// In the order of their numbers.
-    fn series(&self) -> Vec<Vec<&ObjectRecord>> {
-        let (mut all, number) = (Vec::from_iter(&self.objects), |text: &str| text.parse().unwrap_or(i64::MAX));
-        all.sort_by_cached_key(|it| (it.description.series.clone(), number(&it.description.instance_number)));
-        let mut series =
-            Vec::from_iter(all.chunk_by(|a, b| a.description.series == b.description.series).map(|it| it.to_vec()));
-        series.sort_by_key(|it| number(&it[0].description.series_number));
-        series
+    /// The objects that are written as DICOM files.
+    fn dicom_objects(&self, archive: &Archive) -> io::Result<Vec<ObjectRecord>> {
+        without_withdrawn_findings(archive.catalogue().view(), self.objects.clone()).map_err(io::Error::other)
     }
+}
+
+/// In the order of their numbers.
+fn series_of(objects: &[ObjectRecord]) -> Vec<Vec<&ObjectRecord>> {
+    let number = |text: &str| text.parse().unwrap_or(i64::MAX);
+    let mut all = Vec::from_iter(objects);
+    all.sort_by_cached_key(|object| (object.description.series.clone(), number(&object.description.instance_number)));
+    let mut series =
+        Vec::from_iter(all.chunk_by(|a, b| a.description.series == b.description.series).map(<[_]>::to_vec));
+    series.sort_by_key(|objects| number(&objects[0].description.series_number));
+    series
 }
 
 fn syntax_of(object: &ObjectRecord) -> io::Result<Uid> {
@@ -181,7 +189,8 @@ impl Media {
     pub fn write(&self, export: &Export, medium: &mut dyn Medium) -> io::Result<()> {
         let (mut statement, mut files) = (self.statement(export)?, Files { medium, hashes: String::new() });
         let mut directory = Directory::new(&export.subject());
-        for (folder, series) in (1_u32..).zip(export.series()) {
+        let objects = export.dicom_objects(&self.archive)?;
+        for (folder, series) in (1_u32..).zip(series_of(&objects)) {
             let first = &series[0].description;
             directory.add_series(&first.series, &first.modality, &first.series_number);
             for (number, object) in (1_u32..).zip(series) {

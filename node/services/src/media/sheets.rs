@@ -11,7 +11,7 @@ use tessera_dicom::syntax::TransferSyntax;
 use tessera_site::catalogue::ObjectRecord;
 
 use super::pictures::{render, select};
-use super::{Export, Media, pages, syntax_of};
+use super::{Export, Media, pages, series_of, syntax_of};
 use crate::reporting::installed_fonts;
 
 /// They are shared among the series.
@@ -26,7 +26,7 @@ const CODE_NOTE: &str = "扫码可核验签发医院、签发时间，以及报�
 impl Media {
     /// `window` replaces that of CT images. Blocks for the disk.
     pub fn film_sheets(&self, export: &Export, only: Option<&str>, window: Option<Window>) -> Result<Vec<u8>> {
-        let mut series = export.series();
+        let mut series = series_of(&export.objects);
         series.retain(|it| only.is_none_or(|uid| it[0].description.series == uid) && select(it, 1).is_some());
         if !(1..=IMAGES_MAX).contains(&series.len()) {
             return Err(Error::refused(

@@ -17,11 +17,14 @@ use zeroize::Zeroizing;
 use crate::Result;
 use crate::catalogue::{self, Description, ObjectRecord, Retirement, retired};
 use crate::features::reports;
+use crate::features::reports::withdrawn_findings::has_withdrawn_finding;
 use crate::features::validity::{Ground, Validity, Viewer};
 use crate::ports::Images;
 
 const TICKET_CONTEXT: &[u8] = b"tessera/v1/media-ticket\0";
 const TICKET_BYTES_MAX: usize = 32 << 10;
+/// Sets the mark of a report under a warning apart from that of its file.
+const WARNED: u8 = 1;
 
 /// A keyed hash, which says nothing to the ticket's reader.
 type Mark = [u8; 8];
@@ -109,6 +112,26 @@ impl MediaSigner {
         objects.into_iter().map(|it| self.mark(&it.description.sop_instance)).collect()
     }
 
+    /// Stands for a report that is on the media under the warning that its critical finding was withdrawn.
+    fn warned_mark(&self, report: &ObjectRecord) -> Mark {
+        self.mark(&(&report.description.sop_instance, WARNED))
+    }
+
+    /// The current reports among these objects, as media carry them.
+    fn report_marks(&self, objects: &[ObjectRecord]) -> Result<BTreeSet<Mark>> {
+        let view = self.validity.catalogue.view();
+        let mut marks = BTreeSet::new();
+        for report in reports::current(&*self.images, objects)? {
+            let is_warned = has_withdrawn_finding(view, &report.description, report.receipt.fetched_from.as_deref())?;
+            marks.insert(if is_warned {
+                self.warned_mark(report)
+            } else {
+                self.mark(&report.description.sop_instance)
+            });
+        }
+        Ok(marks)
+    }
+
     fn withdrawn_captures(&self, study: &str, until_ms: u64) -> Result<BTreeSet<Mark>> {
         let mut all = retired::of_study(self.validity.catalogue.view(), study)?;
         all.retain(|it| it.why == Retirement::Withdrawn && !it.is_withdrawn_report());
@@ -127,7 +150,7 @@ impl MediaSigner {
             issued_ms,
             study: study.map(|it| it.study.clone()),
             patient: study.map(|it| self.patient_mark(it)).unwrap_or_default(),
-            reports: self.marks(reports::current(&*self.images, objects)?),
+            reports: self.report_marks(objects)?,
             captures,
         });
         let signature = self.key(site).sign_raw(&[TICKET_CONTEXT, ticket.as_slice()].concat());
@@ -175,13 +198,15 @@ impl MediaSigner {
         {
             return Ok(MediaState::Unknown);
         }
-        let exportable = reports::withdrawn_findings::without_withdrawn_findings(view, objects.clone())?;
-        let current = self.marks(reports::current(&*self.images, &exportable)?);
+        let current = self.report_marks(&objects)?;
+        let ever_filed = || objects.iter().chain(left.iter().map(|retired| &retired.object));
+        let mut known = self.marks(ever_filed());
+        known.extend(ever_filed().map(|object| self.warned_mark(object)));
         Ok(if current == ticket.reports {
             MediaState::Current
         } else if current.is_superset(&ticket.reports) {
             MediaState::ReportAdded
-        } else if self.marks(objects.iter().chain(left.iter().map(|it| &it.object))).is_superset(&ticket.reports) {
+        } else if known.is_superset(&ticket.reports) {
             MediaState::ReportCorrected
         } else {
             MediaState::Unknown

@@ -70,14 +70,18 @@ function SendProgress({ target, device }: { target: Target; device: string }) {
 function Result({ done, onClose }: { done: Schema['SendDone']; onClose: () => void }) {
   const { t } = useText();
   const values = { device: done.device, sent: done.sent, total: done.objects };
+  const refused = done.failures.filter(({ status }) => status !== 'withheld');
+  const lacksReport = refused.length < done.failures.length;
+  const shortfall = refused.length ? 'sentPartly' : 'sentWithoutReport';
   const lines = [
+    ...(lacksReport ? [t('reportWithheld')] : []),
     ...(done.patient_id && done.sent ? [t('sentUnder', { id: done.patient_id })] : []),
     ...(done.warnings ? [t('sentWithWarnings', { count: done.warnings })] : []),
   ];
   return (
     <div className="stack">
-      <Notice type={done.failed ? 'error' : 'success'} title={t(done.failed ? 'sentPartly' : 'sentAll', values)} lines={lines} />
-      <Technical lines={[...new Set(done.failures.map(({ status, comment }) => `${status} ${comment}`))]} />
+      <Notice type={done.failed ? 'error' : 'success'} title={t(done.failed ? shortfall : 'sentAll', values)} lines={lines} />
+      <Technical lines={[...new Set(refused.map(({ status, comment }) => `${status} ${comment}`))]} />
       <div><Button type="primary" onClick={onClose}>{t('done')}</Button></div>
     </div>
   );

@@ -7,6 +7,7 @@ use dicom_core::header::Tag;
 use dicom_dictionary_std::tags;
 use dicom_object::InMemDicomObject;
 use tessera_archive::access::{AccessError, RequestContext, StudyAccess};
+use tessera_archive::internal::withheld_reports;
 use tessera_archive::query::matching::list;
 use tessera_archive::query::{self, Query, StudyMatch};
 use tessera_base::internal::spawn_blocking;
@@ -43,6 +44,7 @@ pub(super) struct Plan {
 }
 
 const NOT_HELD: &str = "not held here; a user must first fetch another site's study";
+const REPORT_WITHHELD: &str = "report withheld until corrected: critical finding withdrawn";
 
 fn too_many() -> End {
     Outcome::new(status::CANNOT_COUNT_MATCHES, "more than 65535 objects; retrieve fewer studies at once").into()
@@ -84,6 +86,9 @@ impl Selection {
         for study in studies {
             match selection.open(&requester, study).await {
                 Ok(Some((proof, objects))) => {
+                    if selection.level <= Level::Study && lacks_report(&requester, &proof).await? {
+                        plan.omission = Some(REPORT_WITHHELD.to_owned());
+                    }
                     count += objects.len();
                     opened.push((proof, objects));
                 }
@@ -198,6 +203,13 @@ impl Selection {
         };
         spawn_blocking(list).await?
     }
+}
+
+async fn lacks_report(requester: &Requester, proof: &StudyAccess) -> Result<bool, End> {
+    let access = requester.access.clone();
+    let proof = proof.clone();
+    let withheld = spawn_blocking(move || withheld_reports(&access, &proof)).await??;
+    Ok(!withheld.is_empty())
 }
 
 fn only(uids: &BTreeSet<String>) -> Option<&str> {

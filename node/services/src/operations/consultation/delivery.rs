@@ -12,7 +12,7 @@ use tessera_site::features::consultation::wire::{Annotation, Event, Person};
 use tessera_site::features::consultation::{
     Case, ConsultationError, Identity, IssuedReport, ReportFiler, ReportStatus, SignedReport,
 };
-use tessera_site::internal::report_findings;
+use tessera_site::internal::{has_withdrawn_finding, report_findings};
 use tessera_site::ports::ImageError;
 use tessera_site::{SiteError, catalogue};
 
@@ -140,6 +140,11 @@ impl Operations {
                 "this version is not filed here, or was withdrawn; the requesting site files the signed ones",
             )
         })?;
+        if has_withdrawn_finding(self.archive.catalogue().view(), &object.description, None)? {
+            return Err(Error::refused(
+                "a critical finding was withdrawn, and a DICOM file cannot warn of that; use the PDF, or the corrected report",
+            ));
+        }
         let archive = self.archive.clone();
         Ok(spawn_blocking(move || archive.report_file(&object)).await??)
     }

@@ -2,7 +2,8 @@
 //!
 //! The marks are in the catalogue, where the archive reads them. They travel beside each offer of the study.
 //!
-//! A marked report is read only as text under a warning. Its files cannot carry one, so they are not handed out.
+//! A marked report is read only as text under a warning. Its files cannot carry one, so they are not handed out,
+//! and whoever asked for the study's files is told so.
 
 use tessera_clinical::facts::is_report;
 use tessera_federation::retrieve::wire::v1::Reading;
