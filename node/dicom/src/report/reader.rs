@@ -55,7 +55,10 @@ fn document(mut tree: Tree, policy: &CharsetPolicy) -> Result<Document, ReportEr
         None => return Err(ReportError::NotAReport),
     };
     let title = first_of([root.text(tags::DOCUMENT_TITLE), root.concept(), root.text(tags::SERIES_DESCRIPTION)]);
-    Ok(Document { title, author: author(&root), time: time(&root), content })
+    let time = time(&root);
+    // A correction's title repeats its time, also the zeros of an unknown one.
+    let title = title.replace(&format!("（更正 {time} 00:00）"), &format!("（更正 {time}）"));
+    Ok(Document { title, author: author(&root), time, content })
 }
 
 pub(super) fn is_pdf(bytes: &[u8]) -> bool {

@@ -55,6 +55,17 @@ fn reports_round_trip() {
 }
 
 #[test]
+fn a_corrections_title_has_no_unknown_time_of_day() {
+    for (stored, shown) in [("2026-03-04 00:00", "2026-03-04"), ("2026-03-04 00:01", "2026-03-04 00:01")] {
+        let document =
+            Document { title: format!("报告（更正 {stored}）"), time: stored.into(), ..text("结节") };
+        let bytes = written(&document).expect("a valid report");
+        let read = read_back(&bytes).expect("a readable report");
+        assert_eq!([read.title, read.time], [format!("报告（更正 {shown}）"), shown.to_owned()]);
+    }
+}
+
+#[test]
 fn invalid_reports_are_refused() {
     let table = [
         (Document { title: "题".repeat(65), ..text("x") }, "the title has more than 64 characters"),

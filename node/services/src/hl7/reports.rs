@@ -81,7 +81,8 @@ pub fn adopt_filed_form(text: &mut String, author: &mut String, filed: &[Documen
             is_respelled || earlier == sent
         };
         let (body, auditor) = split_auditor(text);
-        let is_by_auditor = auditor.is_some_and(|name| document.author.rsplit('、').next() == Some(name));
+        let last_name = document.author.trim_end_matches('、').rsplit('、').next().unwrap_or_default();
+        let is_by_auditor = auditor.is_some_and(|name| name.trim() == last_name.trim());
         if is_filed(text.as_str()) || (is_by_auditor && is_filed(body)) {
             // The same text under the same auditor is the same report, whoever is named as its author.
             if auditor.is_some() || (author.is_empty() && is_placeholder_name(&document.author)) {
@@ -138,6 +139,8 @@ mod tests {
         for (filed, expected) in [
             (["结节", "李四"], ["结节", "李四"]),
             (["结节", "张三、李四"], ["结节", "张三、李四"]),
+            (["结节", "张三、 李四"], ["结节", "张三、 李四"]),
+            (["结节", "张三、李四、"], ["结节", "张三、李四、"]),
             (["结节", "王五"], [sent, "张三"]),
             (["积液", "李四"], [sent, "张三"]),
         ] {

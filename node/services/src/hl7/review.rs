@@ -25,6 +25,7 @@ const LINE_CHARS_MAX: usize = 20_000;
 const NAMED_MAX: usize = 8;
 /// Of one field, in all its segments, that are searched for identifiers.
 const REPETITIONS_MAX: usize = 100;
+const RESIDENT_ID_CHARS: usize = 18;
 /// Of an identifier in the list.
 const SHOWN_CHARS_MAX: usize = 64;
 /// The segments and fields of a message's order and accession numbers.
@@ -116,6 +117,7 @@ impl Stored {
 }
 
 /// Whom and what a message is about, as it states them.
+#[derive(Default)]
 struct Identifiers {
     patient_ids: Vec<String>,
     order_numbers: Vec<String>,
@@ -131,6 +133,17 @@ fn distinct(stated: Vec<String>) -> Vec<String> {
         }
     }
     all
+}
+
+/// PID-3 also carries the resident ID number, which a list must not spread, unless it is the only ID.
+fn without_resident_ids(mut ids: Vec<String>) -> Vec<String> {
+    let is_resident_id = |id: &String| {
+        id.len() == RESIDENT_ID_CHARS && id.bytes().take(RESIDENT_ID_CHARS - 1).all(|digit| digit.is_ascii_digit())
+    };
+    if !ids.iter().all(is_resident_id) {
+        ids.retain(|id| !is_resident_id(id));
+    }
+    ids
 }
 
 /// The first component of each repetition of these fields.
@@ -234,7 +247,10 @@ pub async fn list_with_patients(gateway: &Gateway, caller: &Caller) -> Result<Ve
     let mut shown = Vec::new();
     for kept in gateway.kept.all() {
         if may_see(gateway, caller, &kept) {
-            let (Identifiers { patient_ids, order_numbers }, named) = identify(gateway, &kept).await?;
+            // One unreadable message must not hide the others. Opening it shows the error.
+            let (Identifiers { patient_ids, order_numbers }, named) =
+                identify(gateway, &kept).await.unwrap_or_default();
+            let patient_ids = without_resident_ids(patient_ids);
             shown.extend(named);
             rows.push(KeptMessageView { message: kept.as_ref().into(), patient_ids, order_numbers });
         }
@@ -285,6 +301,18 @@ pub async fn orders(gateway: &Gateway, caller: &Caller) -> Result<Vec<ImagingOrd
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_list_shows_a_resident_id_number_only_as_the_sole_patient_id() {
+        for (field, expected) in [
+            ("P1^^^^MR~000000198001010021^^^^NNCHN", "P1"),
+            ("00000019800101002X~P1", "P1"),
+            ("000000198001010021^^^^MR", "000000198001010021"),
+        ] {
+            let read = Identifiers::of_text(&format!("PID|||{field}"));
+            assert_eq!(without_resident_ids(read.patient_ids), [expected], "{field}");
+        }
+    }
 
     #[test]
     fn a_message_that_does_not_parse_still_names_its_patient_and_order() {

@@ -1,5 +1,6 @@
 //! Translates an event into calls of the site's services, and their answers into errors and warnings.
 
+use tessera_archive::internal::reports_to_parse;
 use tessera_base::internal::spawn_blocking;
 use tessera_dicom::report::{Content, Document};
 use tessera_hl7::internal::{UNAUDITED, parents_document, unaudited};
@@ -403,24 +404,25 @@ impl<'a> Translation<'a> {
         Ok(())
     }
 
-    /// Gives a repeated report the form in which it was filed, since its text and author identify it.
-    async fn recognise_repeat(
+    /// Gives a repeated report the form in which it was filed, since its text and author identify it. Returns the
+    /// filed texts that it was compared with.
+    pub async fn recognise_repeat(
         &self,
         study: &StudyRecord,
         message: &FeedMessage,
         report: &mut Report,
-    ) -> Result<(), Fault> {
+    ) -> Result<Vec<Document>, Fault> {
         let objects = texts_before(&self.gateway.site.reports, study, message).map_err(fault_of)?;
         if objects.is_empty() {
-            return Ok(());
+            return Ok(Vec::new());
         }
         let archive = self.gateway.archive.clone();
-        let read = spawn_blocking(move || archive.read_reports(objects)).await.unwrap_or_default();
+        let read = spawn_blocking(move || reports_to_parse(&archive, objects)).await.unwrap_or_default();
         let filed = Vec::from_iter(read.into_iter().filter_map(|(_, document)| document.ok()));
         if let Some(ReportContent::Text(text)) = report.contents.first_mut() {
             adopt_filed_form(text, &mut report.author, &filed);
         }
-        Ok(())
+        Ok(filed)
     }
 
     async fn attach(&mut self, study: &StudyRecord, message: FeedMessage, mut report: Report) -> Result<(), Fault> {
@@ -505,8 +507,9 @@ impl<'a> Translation<'a> {
         let mut stored = Vec::new();
         let time = minute(if report.issued.is_empty() { &self.header.time } else { &report.issued });
         // With its time, a correction that restores an earlier text is still a report of its own.
+        // The title is part of the report's UID, so another form of it would file a resent correction again.
         let title = match report.status {
-            ReportStatus::Corrected => format!("{DEFAULT_TITLE}（更正 {}）", time.trim_end_matches(" 00:00")),
+            ReportStatus::Corrected => format!("{DEFAULT_TITLE}（更正 {time}）"),
             _ if report.is_addendum => format!("{DEFAULT_TITLE}{ADDENDUM}"),
             _ => DEFAULT_TITLE.to_owned(),
         };

@@ -6,7 +6,7 @@
 use tessera_api::Result;
 use tessera_base::internal::spawn_blocking;
 use tessera_base::time::now_ms;
-use tessera_hl7::{Condition, Event, Reading, ReportContent};
+use tessera_hl7::{Condition, Event, Reading};
 use tessera_policy::internal::is_placeholder_number;
 use tessera_site::features::orders::{AccessionCache, ReportSubject};
 use tessera_site::features::reports::{FeedKind, FeedMessage};
@@ -15,7 +15,6 @@ use tessera_site::internal::last_under_placeholder;
 use super::messages::{Row, Stage, Writer};
 use super::{Version, error_of, profile_of};
 use crate::hl7::intake::{Parsed, parse};
-use crate::hl7::reports::split_auditor;
 use crate::hl7::translate::{Translation, fault_of};
 use crate::hl7::{Gateway, Sender};
 
@@ -24,7 +23,9 @@ const SIGNED: Stage = Stage::Final([0; 32]);
 
 /// The stage after the `filed` message. `arriving` is a row's message, and `first` its stage if nothing preceded it.
 pub(super) fn stage_after(filed: &FeedMessage, arriving: &FeedMessage, first: Stage) -> Stage {
-    let is_resent = filed.sent == arriving.sent && filed.content == arriving.content;
+    // A correction is dated by its edit, which a row does not repeat.
+    let is_same_signature = filed.kind == FeedKind::Correction || filed.issued == arriving.issued;
+    let is_resent = is_same_signature && filed.content == arriving.content;
     match (filed.kind, first) {
         (FeedKind::Withdrawal, _) => Stage::Withdrawn,
         (FeedKind::Final, Stage::Final(signed)) if is_resent => Stage::Final(signed),
@@ -33,6 +34,12 @@ pub(super) fn stage_after(filed: &FeedMessage, arriving: &FeedMessage, first: St
         }
         _ => SIGNED,
     }
+}
+
+/// Whether both have the same order and report numbers but for placeholders. With any other, it is another report.
+pub(super) fn has_same_key(filed: &FeedMessage, arriving: &FeedMessage) -> bool {
+    let mut numbers = filed.order[1..3].iter().zip(&arriving.order[1..3]);
+    numbers.all(|(former, own)| former == own || (is_placeholder_number(former) && own.is_empty()))
 }
 
 fn numbers(subject: &ReportSubject) -> [&str; 4] {
@@ -63,11 +70,6 @@ pub(super) async fn version(gateway: &Gateway, sender: &Sender, row: &impl Row) 
     let Parsed { header, reading, .. } = spawn_blocking(move || parse(message.as_bytes(), None, &profile)).await?;
     let Ok(Reading { event: Event::Reports(patient, mut reports), .. }) = reading else { return Ok(None) };
     let Some(mut report) = reports.pop() else { return Ok(None) };
-    // That release filed no section for the auditor.
-    if let Some(ReportContent::Text(text)) = report.contents.first_mut() {
-        let length = split_auditor(text).0.len();
-        text.truncate(length);
-    }
     let translation = Translation::new(gateway, sender, &header, now_ms());
     let subject = translation.subject(&patient, &report);
     let study = match gateway.study_for(&subject, &mut AccessionCache::default()).map_err(fault_of) {
@@ -78,8 +80,13 @@ pub(super) async fn version(gateway: &Gateway, sender: &Sender, row: &impl Row) 
     let arriving = translation.message(FeedKind::Final, &report);
     if let Some(study) = study
         && let Some(filed) = last_under_placeholder(&gateway.site.reports, &study, &arriving)?
+        && has_same_key(&filed, &arriving)
     {
-        let stage = stage_after(&filed, &arriving, first);
+        let texts =
+            translation.recognise_repeat(&study, &filed, &mut report).await.map_err(|fault| error_of(&fault))?;
+        let is_same_author = texts.is_empty() || texts.iter().any(|text| text.author == report.author);
+        let in_filed_form = translation.message(FeedKind::Final, &report);
+        let stage = if is_same_author { stage_after(&filed, &in_filed_form, first) } else { SIGNED };
         return Ok(Some(Version { changed: filed.sent, stage }));
     }
     let kept = gateway.kept.all();

@@ -403,7 +403,8 @@ impl<'a> Doctors<'a> {
     /// The last of several names is the auditor's. A PDF file without a text has no other place for it.
     fn of(row: &'a ReportRow) -> Self {
         let names = stated(&row.author).unwrap_or_default();
-        let has_text = stated(&row.findings).or(stated(&row.impression)).is_some();
+        let mut texts = [&row.findings, &row.impression].into_iter().filter_map(stated);
+        let has_text = texts.any(|text| !unescape_line_breaks(text).trim().is_empty());
         match names.trim_end_matches('、').rsplit_once('、') {
             Some((author, auditor)) if has_text => Self { author, auditor },
             _ => Self { author: names, auditor: "" },

@@ -7,7 +7,7 @@ use tessera_api::internal::WithAge;
 use tessera_hl7::{Event, Message, OrderAction, Profile, REMOVED, ReportContent, ReportStatus, VisitChange, Zone};
 use tessera_site::features::reports::{FeedKind, FeedMessage};
 
-use super::former::stage_after;
+use super::former::{has_same_key, stage_after};
 use super::messages::{Row, Stage, Writer};
 
 /// 2026-01-05 08:00 in China.
@@ -147,6 +147,55 @@ fn a_report_under_a_placeholder_is_corrected_withdrawn_or_repeated() {
         let Event::Reports(_, reports) = read::<ReportRow>(row, &mut stage) else { panic!("not a report") };
         assert_eq!(reports[0].status, expected, "{filed:?} {content} {status}");
     }
+}
+
+/// A final report with a report number and an order number.
+fn filed_under([filler, placer]: [&str; 2]) -> FeedMessage {
+    FeedMessage {
+        kind: FeedKind::Final,
+        order: ["A1", filler, placer, ""].map(str::to_owned),
+        issued: "20260105070000".to_owned(),
+        sent: "20260105080000".to_owned(),
+        received_ms: 0,
+        content: [1; 32],
+        objects: Vec::new(),
+    }
+}
+
+#[test]
+fn a_report_under_a_placeholder_that_is_resent_later_is_no_correction() {
+    let filed = filed_under(["", "无"]);
+    let first = Stage::Final([7; 32]);
+    for (issued, is_resent) in [("20260105070000", true), ("20260106070000", false)] {
+        let later = FeedMessage { issued: issued.to_owned(), sent: "20260107080000".to_owned(), ..filed.clone() };
+        assert_eq!(stage_after(&filed, &later, first.clone()) == first, is_resent, "{issued}");
+    }
+}
+
+#[test]
+fn a_report_with_other_numbers_does_not_continue_one_under_a_placeholder() {
+    for (filed, arriving, is_same) in [
+        (["无", "R1"], ["", "R1"], true),
+        (["B1", "-"], ["B1", ""], true),
+        (["无", "R1"], ["B2", "R1"], false),
+        (["B1", "-"], ["B1", "R2"], false),
+        (["", "R1"], ["", ""], false),
+    ] {
+        assert_eq!(has_same_key(&filed_under(filed), &filed_under(arriving)), is_same, "{filed:?} {arriving:?}");
+    }
+}
+
+#[test]
+fn an_auditors_name_alone_is_no_text() {
+    let row = json!({
+        "changed": "2026-01-05", "patient": {"id": "P1"}, "accession": "A1", "status": "final", "issued": "2026-01-05",
+        "author": "张三、李四", "impression": "<br>",
+    });
+    let row: ReportRow = serde_json::from_value(row).expect("a row");
+    let profile = profile();
+    let mut writer = Writer::new(&profile, NOW_MS);
+    row.write(&mut writer, Stage::Other).expect("a message");
+    assert!(!writer.finish("HIS", "2026-01-05", "ORU^R01", "1").contains("审核医师"));
 }
 
 #[test]
