@@ -1,11 +1,13 @@
 //! A newborn under its mother's document or patient ID, from files and feeds.
 
+use std::sync::Arc;
+
 use tessera_clinical::Day;
 use tessera_policy::internal::Age;
 
 use super::harness::{A, B, World, identifier, image_of, ok, patient, ready};
 use crate::catalogue::{self, Description};
-use crate::features::identity::PatientRecord;
+use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
 use crate::features::patients::child_ages::StatedAge;
 
 const MOTHER: &str = "resident:000000198001010021";
@@ -217,6 +219,124 @@ fn under_the_mothers_own_id_a_person_decides_on_the_studies_since_the_birth() {
     // Another message is refused again, but the decided studies stay hers.
     assert_eq!(report_age(&world, stated("0", "", 2)), REFUSED);
     assert!(under_review(&world).is_empty());
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Sign {
+    Name,
+    AgeInImages,
+    AgeAndBirthDateInImages,
+    AgeInMessage,
+}
+
+/// Stores a study under the mother's patient ID that only this sign shows to be her child's.
+fn store_as_child(world: &World, sign: Sign) {
+    let mut image = Description {
+        patient_name: "测试".into(),
+        birth_date: "19800101".into(),
+        study_date: "20260520".into(),
+        ..image_of(AFTER_BIRTH, "TRIAL", "1")
+    };
+    match sign {
+        Sign::Name => image.patient_name = "测试之女".into(),
+        Sign::AgeInImages => {}
+        Sign::AgeAndBirthDateInImages => image.birth_date = "20260517".into(),
+        Sign::AgeInMessage => _ = report_age(world, stated("3天", "20260520", 1)),
+    }
+    if matches!(sign, Sign::AgeInImages | Sign::AgeAndBirthDateInImages) {
+        world[A].identity.review.catalogue.note_infant_age(&image, "003D").expect("a working disk");
+    }
+    world[A].store_quiet(image);
+}
+
+#[test]
+fn a_childs_study_leaves_a_patient_id_that_stays_the_mothers_whatever_shows_the_child() {
+    for sign in [Sign::Name, Sign::AgeInImages, Sign::AgeAndBirthDateInImages, Sign::AgeInMessage] {
+        for is_hers_late in [false, true] {
+            let world = World::new();
+            link_to_mother(&world);
+            if !is_hers_late {
+                store_as_mother(&world, BEFORE_BIRTH, "20260331");
+                world.register(A);
+            }
+            store_as_child(&world, sign);
+            world.register(A);
+            if is_hers_late {
+                store_as_mother(&world, BEFORE_BIRTH, "20260331");
+            }
+            assert_eq!(mothers_history(&world), [BEFORE_BIRTH], "{sign:?} {is_hers_late}");
+
+            let identities = &world[A].identity.review.identities;
+            let study = catalogue::study(world[A].base.catalogue.view(), AFTER_BIRTH).expect("a working disk");
+            let study = study.expect("a study");
+            assert!(identities.is_under_review(&study).expect("a working disk"), "{sign:?} {is_hers_late}");
+            // Her denials count for it.
+            let filed_under = identities.resolve(&study).expect("a working disk").local;
+            let former = identities.former_identifiers(&filed_under).expect("a working disk");
+            assert!(former.contains(&patient(1)) && former.contains(&identifier(MOTHER)), "{sign:?} {is_hers_late}");
+        }
+    }
+}
+
+#[test]
+fn a_childs_study_leaves_a_patient_id_into_which_the_mothers_was_merged() {
+    for sign in [Sign::Name, Sign::AgeInMessage] {
+        let world = World::new();
+        let feed = &world[A].feeds.identity;
+        let caller = world[A].caller();
+        let documents = [MOTHER.to_owned()];
+        link_to_mother(&world);
+        ok(feed.report_patient(&caller, (&record("2", "测试", "19800101"), &documents), ""));
+        ok(feed.merge(&caller, (&record("1", "测试", "19800101"), &documents), (Some("2"), &[])));
+        world[A].store_quiet(Description {
+            patient_name: "测试".into(),
+            birth_date: "19800101".into(),
+            study_date: "20260331".into(),
+            ..image_of(BEFORE_BIRTH, "TRIAL", "2")
+        });
+        store_as_child(&world, sign);
+        assert_eq!(mothers_history(&world), [BEFORE_BIRTH], "{sign:?}");
+    }
+}
+
+#[test]
+fn a_childs_message_stays_refused_once_its_study_was_moved() {
+    const REFUSED: Result<(), &str> = Err("identity.newborn_under_parent");
+    let world = World::new();
+    link_to_mother(&world);
+    store_as_mother(&world, BEFORE_BIRTH, "20260331");
+    store_as_mother(&world, AFTER_BIRTH, "20260520");
+    let age = stated("3天", "20260520", 1);
+    assert_eq!(report_age(&world, age), REFUSED);
+
+    let attributes = Attributes::default();
+    let action = IdentityAction::Move { study: AFTER_BIRTH.into(), patient_id: "2".into(), issuer: None, attributes };
+    let decision = IdentityDecision { action, reason: "the child's".into() };
+    ok(world[A].identity.review.decide(&world[A].caller(), decision, Arc::new(drop)));
+    confirm_name(&world, 1, "测试").expect("a confirmation");
+    assert_eq!(report_age(&world, age), REFUSED);
+
+    // The retry casts no doubt on her next study.
+    store_as_mother(&world, LATER, "20260527");
+    assert_eq!(mothers_history(&world), [BEFORE_BIRTH, LATER]);
+}
+
+#[test]
+fn an_ordinary_childs_age_changes_nothing() {
+    let world = World::new();
+    let child = record("1", "测试小", "20250601");
+    ok(world[A].feeds.identity.report_patient(&world[A].caller(), (&child, &[CHILD.to_owned()]), ""));
+    world[A].store_quiet(Description {
+        patient_name: "测试小".into(),
+        birth_date: "20250601".into(),
+        study_date: "20260520".into(),
+        ..image_of(AFTER_BIRTH, "TRIAL", "1")
+    });
+    for age in ["11月", "0", "1"] {
+        assert_eq!(report_age(&world, stated(age, "20260520", 1)), Ok(()), "{age}");
+        world.register(A);
+        assert!(is_linked(&world, 1, CHILD) && under_review(&world).is_empty(), "{age}");
+    }
 }
 
 #[test]

@@ -264,6 +264,7 @@ impl IdentityReview {
         self.catalogue.keep_reports(uid, &patient, &keep)?;
         let decided = self.correct(study, Some(patient), attributes, by, progress)?;
         self.catalogue.restore_reports(uid)?;
+        self.identities.note_moved_study(study)?;
         let present = BTreeSet::from_iter(self.documents(study)?.iter().map(sop));
         let (kept, left): (Vec<_>, Vec<_>) = reports.into_iter().partition(|it| present.contains(&sop(it)));
         let (mut batch, now_ms) = (Batch::new(), self.runtime.clocks().wall.0);

@@ -24,7 +24,7 @@ use crate::store::{Store, tables};
 use crate::{DAY_MS, Result};
 
 /// Raised when the identity rules change, so that every stored study is checked again.
-const RULES_VERSION: u32 = 4;
+const RULES_VERSION: u32 = 5;
 /// Studies that the scan checks in one round.
 const SCAN_PAGE: usize = 256;
 /// Identifier keys that the scan may use in a day, so that clinical lookups go on even with a core of release 8905e2b.

@@ -104,6 +104,7 @@ impl Registrar {
         }
         let resolution = self.identities.resolve(&study)?;
         self.identities.update_review_mark(&study, &resolution)?;
+        self.identities.keep_denials(&study, &resolution)?;
         if !self.finish_concealment(&study, &resolution)? || !self.withdraw_outdated(&study, &resolution).await? {
             return Ok(());
         }
@@ -166,14 +167,43 @@ impl Registrar {
             return Ok(());
         }
         resolution.stopped.iter().for_each(|why| tracing::info!(%why, "registering under the local patient ID"));
-        if self.links.link_all(&resolution.local, &resolution.linked, priority).await? {
-            self.identities.recheck_childs_studies(&resolution.local)?;
-        }
+        self.reopen_childs_studies(&resolution)?;
+        self.links.link_all(&resolution.local, &resolution.linked, priority).await?;
         if self.adopt_lost_record(&study, &resolution, priority).await? {
             return Ok(());
         }
         let target = self.target(&study, &resolution, visibility, priority).await?;
         self.write(study, &resolution, &target)
+    }
+
+    /// Reopens the studies in doubt that must leave a patient ID because this study shows it to be their parent's.
+    fn reopen_childs_studies(&self, resolution: &Resolution) -> Result<()> {
+        if resolution.linked.is_empty() {
+            return Ok(());
+        }
+        for patient_id in resolution.linked.iter().chain([&resolution.local]) {
+            for other in self.identities.studies_of(patient_id)? {
+                let uid = &other.description.study;
+                if self.identities.has_noted_doubt(uid)?
+                    && let Some(known) = self.registrations.get(uid)?
+                    && known.identifier == *patient_id
+                    && self.identities.is_misplaced(patient_id, &self.identities.resolve(&other)?)?
+                {
+                    self.reopen_study(uid)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn reopen_study(&self, uid: &str) -> Result<()> {
+        let _writing = self.catalogue.lock();
+        if let Some(mut study) = catalogue::study(self.catalogue.view(), uid)? {
+            let mut batch = Batch::new();
+            catalogue::reopen(&mut study, &mut batch);
+            self.catalogue.submit(batch)?;
+        }
+        Ok(())
     }
 
     pub(super) fn awaits_site(&self, study: &StudyRecord) -> Result<bool> {

@@ -7,13 +7,13 @@
 use serde::{Deserialize, Serialize};
 use tessera_clinical::Day;
 use tessera_policy::internal::Age;
-use tessera_policy::{Crosswalk, Demographics, Identifier, Resolution, Uid, UnlinkedReason};
+use tessera_policy::{Demographics, Identifier, Resolution, UnlinkedReason};
 use tessera_storage::engine::Batch;
 
-use super::Identities;
+use super::{Identities, IdentityError};
 use crate::Result;
 use crate::catalogue::feed::Change;
-use crate::catalogue::{Description, infants};
+use crate::catalogue::{Description, StudyRecord, infants};
 use crate::store::moving::moves;
 use crate::store::tables;
 
@@ -65,6 +65,8 @@ struct Child {
     state: AgeState,
     /// Those that stated the age while the patient ID had a parent's number, the oldest first.
     messages: Vec<[u8; 32]>,
+    /// A person has given one of the studies to another patient, so the age was no mistake.
+    has_moved_study: bool,
 }
 
 impl Child {
@@ -75,12 +77,14 @@ impl Child {
             birth_year: year.saturating_sub(age.years()),
             state: AgeState::Stated,
             messages: Vec::new(),
+            has_moved_study: false,
         }
     }
 
     /// Adds what was known before, so that no message can release a study.
     fn widen(&mut self, known: &Self) {
         self.messages.clone_from(&known.messages);
+        self.has_moved_study = known.has_moved_study;
         if known.state != AgeState::Overruled {
             self.born_from = self.born_from.min(known.born_from);
             self.birth_year = self.birth_year.max(known.birth_year);
@@ -153,43 +157,42 @@ impl Identities {
     }
 
     /// Drops the links of a study that may be a child's, and would be linked to its parent.
-    ///
-    /// If other studies keep the patient ID linked to her, whatever is under that ID is in her history. The study then
-    /// gets an identifier of its own, like one without a patient ID.
     pub(super) fn without_parent(&self, mut resolution: Resolution, study: &Description) -> Result<Resolution> {
-        if resolution.linked.is_empty() {
-            return Ok(resolution);
-        }
-        let Some(child) = self.child_under_parent(&resolution.local)? else { return Ok(resolution) };
-        if !self.may_be_childs(&child, study)? {
-            return Ok(resolution);
-        }
-        resolution.linked.clear();
-        resolution.stopped.push(UnlinkedReason::Newborn);
-        for other in self.studies_of(&resolution.local)? {
-            if !self.may_be_childs(&child, &other.description)? {
-                let uid = Uid::parse(&study.study)?;
-                let nobody = Demographics::default();
-                let alone = Crosswalk::default().resolve(resolution.local.issuer(), "", &uid, &nobody, None);
-                resolution.local = alone.local;
-                break;
-            }
+        if !resolution.linked.is_empty()
+            && let Some(child) = self.child_under_parent(&resolution.local)?
+            && self.may_be_childs(&child, study)?
+        {
+            resolution.linked.clear();
+            resolution.stopped.push(UnlinkedReason::Newborn);
         }
         Ok(resolution)
     }
 
-    /// Has a patient ID's studies checked again after one of the parent's has linked it to her.
-    pub(crate) fn recheck_childs_studies(&self, local: &Identifier) -> Result<()> {
-        if self.child_under_parent(local)?.is_some() {
-            self.catalogue.feed.add(&Change::Patient(local.clone()));
+    /// Whether a person has overruled the age in this very message. It fails if the child has proved to exist, because
+    /// the message is then the child's.
+    pub(crate) fn is_age_overruled(&self, local: &Identifier, stated: &StatedAge) -> Result<bool> {
+        let Some(child) = CHILD_AGES.get(&self.store, local)? else { return Ok(false) };
+        let is_overruled = child.state == AgeState::Overruled && child.messages.contains(&stated.message);
+        if is_overruled && child.has_moved_study {
+            return Err(IdentityError::NewbornUnderParent.into());
         }
-        Ok(())
+        Ok(is_overruled)
     }
 
-    /// Whether a person has overruled the age in this very message.
-    pub(crate) fn is_age_overruled(&self, local: &Identifier, stated: &StatedAge) -> Result<bool> {
-        let known = CHILD_AGES.get(&self.store, local)?;
-        Ok(known.is_some_and(|child| child.state == AgeState::Overruled && child.messages.contains(&stated.message)))
+    /// Records that a person has moved a study away. If it may be a child's, that bears out the stated age.
+    pub(crate) fn note_moved_study(&self, study: &StudyRecord) -> Result<()> {
+        let Some(local) = self.stated_patient_id(study) else { return Ok(()) };
+        let patient_ids = self.patient_ids_of(&local)?;
+        for patient_id in &patient_ids {
+            if let Some(mut child) = CHILD_AGES.get(&self.store, patient_id)?
+                && self.has_parents_row(&patient_ids, &child)?
+                && self.may_be_childs(&child, &study.description)?
+            {
+                child.has_moved_study = true;
+                CHILD_AGES.write(&self.store, patient_id, &child)?;
+            }
+        }
+        Ok(())
     }
 
     /// Records a child's age. Returns whether the patient ID has a parent's number, so that its studies need a check.

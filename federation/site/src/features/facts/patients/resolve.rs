@@ -3,9 +3,10 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
+use tessera_policy::internal::Age;
 use tessera_policy::{Crosswalk, Demographics, Identifier, Resolution, StudyDate, Uid, UnlinkedReason};
 
-use super::conflicts::{IDENTIFIERS_MAX, Statement};
+use super::conflicts::{IDENTIFIERS_MAX, Statement, may_be_borrowed};
 use super::issuers::Issuers;
 use super::refiling::Filing;
 use super::rows::{CROSSWALK, Rows, crosswalk_from};
@@ -71,7 +72,40 @@ impl Identities {
     }
 
     /// Under which identifiers a study belongs.
+    ///
+    /// Whatever is under a patient ID that stays an adult's is in her history. A study that may be her child's, by its
+    /// name or by any age, therefore gets an identifier of its own, like one without a patient ID.
     pub fn resolve(&self, study: &StudyRecord) -> Result<Resolution> {
+        let mut resolution = self.links_of(study)?;
+        let may_be_childs = may_be_borrowed(&resolution)
+            && (resolution.stopped.contains(&UnlinkedReason::Newborn)
+                || catalogue::infants::is_marked(self.catalogue.view(), &study.description.study)?);
+        if may_be_childs && self.stays_parents(&resolution.local, &study.description)? {
+            let uid = Uid::parse(&study.description.study)?;
+            let nobody = Demographics::default();
+            let alone = Crosswalk::default().resolve(resolution.local.issuer(), "", &uid, &nobody, None);
+            resolution.local = alone.local;
+        }
+        Ok(resolution)
+    }
+
+    /// Whether a study of this patient ID, or of one that was merged into it, links it to a possible parent.
+    fn stays_parents(&self, local: &Identifier, childs: &Description) -> Result<bool> {
+        let year = StudyDate::parse(&childs.study_date).ok().map(StudyDate::year);
+        let is_parents = |number: &Identifier| Age::from_years(0).suggests_parent(number, year);
+        for patient_id in [local].into_iter().chain(&self.in_rows_with(local)?) {
+            for study in self.studies_of(patient_id)? {
+                let linked = self.links_of(&study)?.linked;
+                if (patient_id == local || linked.contains(local)) && linked.iter().any(is_parents) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// A study's patient ID and links, which do not depend on any other study.
+    fn links_of(&self, study: &StudyRecord) -> Result<Resolution> {
         let d = &study.description;
         let issuer = self.issuers.of_study(&study.site, &catalogue::patient_of(d).issuer);
         let examined = StudyDate::parse(&d.study_date).ok();
@@ -154,7 +188,7 @@ impl Identities {
         let mut studies = self.studies_in(filing, local)?;
         studies.retain(|study| !summary::demographics(&study.description).is_unidentified());
         for study in &studies {
-            if self.resolve(study)?.linked.contains(other) {
+            if self.links_of(study)?.linked.contains(other) {
                 return Ok(true);
             }
         }
@@ -250,6 +284,19 @@ impl Identities {
     /// Identifiers under which a patient's studies were once registered or linked. Denials under them still count.
     pub(crate) fn former_identifiers(&self, local: &Identifier) -> Result<Vec<Identifier>> {
         Ok(FORMER_IDENTIFIERS.get(&self.store, local)?.unwrap_or_default())
+    }
+
+    /// Lets a patient's denials cover a study that has left the patient ID, because it may yet prove to be hers.
+    pub(crate) fn keep_denials(&self, study: &StudyRecord, resolution: &Resolution) -> Result<()> {
+        if may_be_borrowed(resolution)
+            && let Some(stated) = self.stated_patient_id(study)
+            && stated != resolution.local
+        {
+            for identifier in self.in_rows_with(&stated)?.iter().chain([&stated]) {
+                self.add_former(&resolution.local, identifier)?;
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn add_former(&self, local: &Identifier, former: &Identifier) -> Result<()> {
