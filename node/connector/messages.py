@@ -38,9 +38,6 @@ def text(english: str, chinese: str) -> str:
 
 
 def from_node(message: str) -> str:
-    # A node's warnings begin with their Chinese. Its refusals, and the warnings of older nodes, have none.
-    if not message[:1].isascii():
-        return message
     meanings = (f"{meaning}（{message}）" for phrase, meaning in MEANINGS.items() if phrase in message)
     return text(message, next(meanings, message))
 

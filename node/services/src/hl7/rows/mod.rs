@@ -236,18 +236,11 @@ pub(crate) fn find_study(
     Ok(study.map(|it| (it, true)))
 }
 
-/// Nothing in a row says who will read its sender's log.
-fn in_both_languages(result: IntakeResult) -> IntakeResult {
-    let warnings = result.warnings.iter().map(|warning| soap::bilingual_note(warning)).collect();
-    IntakeResult { outcome: result.outcome, warnings }
-}
-
 /// Applies a row from a sender's token. It runs to its end even if the client disconnects.
 pub async fn submit(gateway: Arc<Gateway>, caller: Caller, row: impl Row) -> Result<IntakeResult> {
     let applying = tokio::spawn(tessera_site::store::in_this_request(async move {
         let sender = posting_sender(&gateway, &caller)?;
-        let result = receive(&gateway, sender, &row, Attempt::Arrival).await;
-        result.map(in_both_languages)
+        receive(&gateway, sender, &row, Attempt::Arrival).await
     }));
     applying.await?
 }

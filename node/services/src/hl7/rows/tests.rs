@@ -206,7 +206,7 @@ fn an_order_under_a_placeholder_is_cancelled_by_its_accession_number() {
 }
 
 #[test]
-fn warnings_are_in_both_languages() {
+fn the_notes_for_a_soap_sender_are_in_both_languages() {
     for warning in [
         super::MAY_HAVE_MOVED,
         tessera_hl7::internal::UNAUDITED,
