@@ -166,14 +166,19 @@ impl Registrar {
         if priority == Priority::Live && !is_awaited && !Box::pin(self.draw_share(&study, &resolution)).await? {
             return Ok(());
         }
-        resolution.stopped.iter().for_each(|why| tracing::info!(%why, "registering under the local patient ID"));
-        self.reopen_childs_studies(&resolution)?;
-        self.links.link_all(&resolution.local, &resolution.linked, priority).await?;
+        self.link_patient(&resolution, priority).await?;
         if self.adopt_lost_record(&study, &resolution, priority).await? {
             return Ok(());
         }
         let target = self.target(&study, &resolution, visibility, priority).await?;
         self.write(study, &resolution, &target)
+    }
+
+    async fn link_patient(&self, resolution: &Resolution, priority: Priority) -> Result<()> {
+        resolution.stopped.iter().for_each(|why| tracing::info!(%why, "registering under the local patient ID"));
+        self.reopen_childs_studies(resolution)?;
+        self.links.link_all(&resolution.local, &resolution.linked, priority).await?;
+        Ok(())
     }
 
     /// Reopens the studies in doubt that must leave a patient ID because this study shows it to be their parent's.
