@@ -70,7 +70,8 @@ fn failed(error: HttpError) -> Problem {
 
 /// The images, the current reports and the paperwork that was filed with them. Blocks for the disk.
 fn export_of(access: &Access, proof: &StudyAccess, site: SiteId) -> tessera_api::Result<Export> {
-    let (archive, mut objects) = (access.archive(), objects_to_read(access, proof, None)?);
+    let archive = access.archive();
+    let mut objects = objects_to_read(access, proof, None)?;
     let standings = archive.report_standings(&objects);
     objects.retain(|it| match standings.get(&it.description.sop_instance) {
         None | Some(Standing::Current) => true,

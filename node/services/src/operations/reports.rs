@@ -78,7 +78,7 @@ fn doctors_reports(archive: &Archive, mut objects: Vec<ObjectRecord>) -> Vec<Rep
     let stated = objects.iter().map(|it| (it.description.sop_instance.clone(), stated_in(&it.description)));
     let mut persons = BTreeMap::from_iter(stated);
     let reports = documents(archive, objects).into_iter().filter(|it| it.standing != Some(ReportStanding::NotAReport));
-    reports.map(|it| Report { person: persons.remove(&it.sop_instance_uid), ..it }).collect()
+    reports.map(|report| Report { person: persons.remove(&report.sop_instance_uid), ..report }).collect()
 }
 
 /// Whatever shows or quotes a report of a study that its PACS has deleted then shows the warning too.

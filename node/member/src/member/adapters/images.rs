@@ -72,7 +72,7 @@ impl Images for ArchiveImages {
     }
 
     fn report_wording(&self, object: &ObjectRecord) -> Result<Option<String>, ImageError> {
-        match reports_to_parse(&self.0, vec![object.clone()]).pop().map(|(_, read)| read.map(|it| it.content)) {
+        match reports_to_parse(&self.0, vec![object.clone()]).pop().map(|(_, read)| read.map(|report| report.content)) {
             Some(Ok(Content::Text(text))) => Ok(Some(text)),
             // It may be readable later.
             Some(Err(error)) if error.is::<std::io::Error>() || error.is::<StoreError>() => Err(failed(error)),
