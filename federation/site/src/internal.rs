@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tessera_consensus::UnixMillis;
-use tessera_policy::Identifier;
+use tessera_policy::{Identifier, IdentifierKind};
 
 pub use crate::features::accounts::confirmation::second_person_of_look;
 pub use crate::features::assessment::origin_review::{OriginCorrection, correct_origin, made_elsewhere};
@@ -35,6 +35,7 @@ pub use crate::features::harvest::issuers::{
 };
 pub use crate::features::history::watch::has_new_own_study;
 use crate::features::identity::PatientRecord;
+pub use crate::features::identity::newborn_review::{HeldNumber, NameConfirmation, NameOutcome, NewbornCase};
 pub use crate::features::leases::{LEASE_MS, Leases, LookKind, Opened, Opening};
 pub use crate::features::lost_reports::{LostReport, LostReports};
 pub use crate::features::missing_reports::{MissingReports, ReportFate};
@@ -80,6 +81,35 @@ pub async fn sign_off(site: &Site) -> crate::Result<()> {
 /// Takes the age that a message states. It fails for a child under a patient ID that stays linked to its mother.
 pub async fn report_age(site: &Site, program: &Caller, patient: &PatientRecord, stated: StatedAge) -> Result<()> {
     site.feeds.identity.report_age(program, patient, stated).await
+}
+
+/// Takes a cleared document field, which removes only a parent's number from a child's own patient ID.
+pub async fn clear_parents_number(
+    site: &Site,
+    program: &Caller,
+    patient: &PatientRecord,
+    kind: IdentifierKind,
+) -> Result<()> {
+    site.feeds.identity.clear_parents_number(program, patient, kind).await
+}
+
+/// What a person must see before deciding whether a patient ID is an adult's or her child's. The caller audits it.
+pub async fn newborn_case(site: &Site, caller: &Caller, patient: &str) -> Result<NewbornCase> {
+    site.identity.review.newborn_case(caller, patient).await
+}
+
+pub async fn confirm_shown_name(site: &Site, caller: &Caller, confirmation: NameConfirmation) -> Result<NameOutcome> {
+    site.identity.review.confirm_shown_name(caller, confirmation).await
+}
+
+pub async fn remove_parents_number(
+    site: &Site,
+    caller: &Caller,
+    patient: &str,
+    number: &str,
+    reason: &str,
+) -> Result<()> {
+    site.identity.review.remove_parents_number(caller, patient, number, reason).await
 }
 
 pub fn leases(site: &Site) -> &Arc<Leases> {

@@ -143,11 +143,14 @@ pub struct RealName {
     /// The name on the document, as the hospital's systems write it. `=` separates spellings.
     pub name: String,
     pub reason: String,
+    /// The UIDs of the studies that the person was shown. If given, the request fails rather than release another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub studies: Option<Vec<String>>,
 }
 
 impl RealName {
     pub fn new(patient: String, id: String, name: String, reason: String) -> Self {
-        Self { patient, id, name, reason }
+        Self { patient, id, name, reason, studies: None }
     }
 }
 

@@ -7,6 +7,7 @@ pub use crate::issuers::{IssuerApi, IssuerDecision, IssuerPreview, StatedIssuer,
 pub use crate::kept_messages::{KeptMessageApi, KeptMessageView, list_hl7_messages};
 pub use crate::looks::{AccessReview, LookApi, LookConfirmation, SelfDeclaredAccess, UnusualVolume};
 pub use crate::missing_reports::{MissingReport, MissingReportApi, MissingReportCause};
+pub use crate::newborns::{HeldNumber, NewbornApi, NewbornCase, NewbornQuery, ParentsNumber};
 pub use crate::order_meaning::{OrderMeaningApi, PromptMeaning};
 pub use crate::origins::{NewOrigin, OUTSIDE_ITEM, OriginApi};
 pub use crate::outside_findings::{OutsideFinding, OutsideFindingApi};

@@ -60,6 +60,7 @@ pub mod message;
 mod missing_reports;
 pub mod monthly_reports;
 pub mod namesakes;
+mod newborns;
 pub mod off_site;
 pub mod operation;
 mod order_meaning;

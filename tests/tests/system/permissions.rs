@@ -67,6 +67,7 @@ const API: &[(&str, &str)] = &[
         "registrar",
         "POST /consent-codes, POST /consents/attestations, POST /consents/{id}/revocation, GET /identity/issues, \
          POST /merges/search, POST /merges/undo, POST /merges/allow, POST /identity/real-names, \
+         POST /identity/newborns/search, POST /identity/newborns/number-removals, \
          GET /identity/decisions, POST /identity/decisions, POST /crosswalk/preview, POST /crosswalk, \
          POST /identity/reports, POST /consents/forms, POST /consents/{id}/form-revocation, GET /sites/inactive, \
          POST /consents/opt-outs",

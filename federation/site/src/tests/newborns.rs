@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use tessera_clinical::Day;
+use tessera_policy::IdentifierKind;
 use tessera_policy::internal::Age;
 
 use super::harness::{A, B, World, identifier, image_of, ok, patient, ready};
 use crate::catalogue::{self, Description};
+use crate::features::identity::newborn_review::{NameConfirmation, NameOutcome};
 use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
 use crate::features::patients::child_ages::StatedAge;
 
@@ -319,6 +321,101 @@ fn a_childs_message_stays_refused_once_its_study_was_moved() {
     // The retry casts no doubt on her next study.
     store_as_mother(&world, LATER, "20260527");
     assert_eq!(mothers_history(&world), [BEFORE_BIRTH, LATER]);
+}
+
+#[test]
+fn a_confirmation_releases_only_studies_that_were_shown() {
+    let world = World::new();
+    let review = &world[A].identity.review;
+    let caller = world[A].caller();
+    let local = patient(1).reveal_command_form();
+    link_to_mother(&world);
+    store_as_mother(&world, BEFORE_BIRTH, "20260331");
+    store_as_child(&world, Sign::AgeInMessage);
+    store_as_mother(&world, LATER, "20260527");
+    assert_eq!(mothers_history(&world), [BEFORE_BIRTH]);
+    assert_eq!(ok(review.issues(&caller, 10)).items.len(), 1);
+    let case = ok(review.newborn_case(&caller, &local));
+    assert_eq!(Vec::from_iter(case.studies.iter().map(|study| study.study.as_str())), [AFTER_BIRTH, LATER]);
+
+    let removal = ready(review.remove_parents_number(&caller, &local, MOTHER, "the child's"));
+    assert_eq!(removal.expect_err("her own patient ID").code(), "identity.newborn_under_parent");
+
+    let confirm = |shown: &[&str]| {
+        let confirmation = NameConfirmation {
+            patient: local.clone(),
+            number: MOTHER.into(),
+            name: "测试".into(),
+            reason: "card seen".into(),
+            shown: Some(shown.iter().map(|uid| (*uid).to_owned()).collect()),
+        };
+        ok(review.confirm_shown_name(&caller, confirmation))
+    };
+    assert!(matches!(confirm(&[LATER]), NameOutcome::StudyNotShown));
+    assert_eq!(mothers_history(&world), [BEFORE_BIRTH]);
+    assert!(matches!(confirm(&[AFTER_BIRTH, LATER]), NameOutcome::Confirmed(_)));
+    assert_eq!(mothers_history(&world), [BEFORE_BIRTH, AFTER_BIRTH, LATER]);
+}
+
+#[test]
+fn a_childs_study_under_the_mothers_id_is_one_issue() {
+    for sign in [Sign::Name, Sign::AgeInImages, Sign::AgeAndBirthDateInImages, Sign::AgeInMessage] {
+        let world = World::new();
+        link_to_mother(&world);
+        store_as_mother(&world, BEFORE_BIRTH, "20260331");
+        store_as_child(&world, sign);
+        assert_eq!(mothers_history(&world), [BEFORE_BIRTH], "{sign:?}");
+        link_to_mother(&world);
+        assert_eq!(under_review(&world), [AFTER_BIRTH], "{sign:?}");
+    }
+}
+
+#[test]
+fn a_childs_own_patient_id_loses_the_mothers_number() {
+    #[derive(Clone, Copy, Debug)]
+    enum Remedy {
+        Removal,
+        Correction,
+        OwnNumber,
+        ClearedField,
+    }
+    for remedy in [Remedy::Removal, Remedy::Correction, Remedy::OwnNumber, Remedy::ClearedField] {
+        let world = World::new();
+        let review = &world[A].identity.review;
+        let feed = &world[A].feeds.identity;
+        let caller = world[A].caller();
+        let local = patient(1).reveal_command_form();
+        ok(feed.report_patient(&caller, (&record("2", "测试", "19800101"), &[MOTHER.to_owned()]), ""));
+        link_to_mother(&world);
+        store_as_mother(&world, AFTER_BIRTH, "20260520");
+        report_age(&world, stated("11月", "20260520", 1)).expect("its own patient ID");
+        let case = ok(review.newborn_case(&caller, &local));
+        assert!(case.numbers[0].may_remove && case.numbers[0].other_patient_ids == [patient(2)], "{remedy:?}");
+
+        let correct = || {
+            let attributes =
+                Attributes {
+                    name: Some("测试小".into()), sex: Some("F".into()), birth_date: Some("20250601".into())
+                };
+            let action = IdentityAction::Correct { study: AFTER_BIRTH.into(), attributes };
+            ok(review.decide(&caller, IdentityDecision { action, reason: "the child's".into() }, Arc::new(drop)));
+        };
+        match remedy {
+            Remedy::Removal => ok(review.remove_parents_number(&caller, &local, MOTHER, "the child's")),
+            Remedy::Correction => correct(),
+            Remedy::ClearedField => {
+                ok(feed.clear_parents_number(&caller, &record("1", "", ""), IdentifierKind::Resident))
+            }
+            Remedy::OwnNumber => {
+                let child = record("1", "测试小", "20250601");
+                assert!(ok(feed.report_patient(&caller, (&child, &[CHILD.to_owned()]), "")).refused.is_empty());
+                correct();
+                assert!(is_linked(&world, 1, CHILD));
+            }
+        }
+        assert!(mothers_history(&world).is_empty() && under_review(&world).is_empty(), "{remedy:?}");
+        assert!(!is_linked(&world, 1, MOTHER) && is_linked(&world, 2, MOTHER), "{remedy:?}");
+    }
 }
 
 #[test]

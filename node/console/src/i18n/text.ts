@@ -288,6 +288,24 @@ export const TEXT = {
   confirmName: ['Confirm a real name', '确认本名'],
   documentName: ['Name on the document', '证件上的姓名'],
   documentNameHelp: ["Only for an adult who was taken for a newborn. Check the patient's own document.", '仅用于因姓名或年龄被误判为新生儿的成人，请核对本人证件。使用母亲证件的新生儿不得确认。'],
+  releasesStudies: [
+    "Confirming puts every study above ({count}) into this adult's history, where other hospitals find it. If one is the child's, cancel and move it to the child's own patient ID first.",
+    '确认后，以上 {count} 项检查将全部计入该成人的历次检查，其他医院也能查到。如其中有患儿的检查，请先取消，将其“转至其他患者”。',
+  ],
+  holderHasOtherId: [
+    "The holder of {number} has another patient ID here: {others}. This patient ID may be the child's own.",
+    '证件 {number} 的持有人在本院另有患者号 {others}，当前患者号可能是患儿本人的。',
+  ],
+  removeParentsNumber: ["Remove the parent's number", '移除家长证件号'],
+  parentsNumber: ["The parent's number", '家长的证件号'],
+  parentsNumberHelp: [
+    "Only if this patient ID and all the studies above are the child's. They stay under it. Correct their name and birth date first if those are the parent's.",
+    '仅用于该患者号及以上检查都属于患儿的情况，检查仍保留在该患者号下。如姓名、出生日期仍是家长的，请先“更正患者信息”。',
+  ],
+  patientIdIsAdults: [
+    "This patient ID has other studies or was merged, so it keeps its number. Move the child's studies to the child's own patient ID.",
+    '该患者号下还有其他检查，或曾经合并，不能移除证件号。请将患儿的检查“转至其他患者”，填写患儿本人的患者号。',
+  ],
   documentId: ['Number on the document (KIND:NUMBER)', '证件上的号码（类型:号码）'],
   rightPatient: ["The right patient's ID", '正确的患者号'],
   issuer: ['Issuer of the ID', '患者号分配机构'],

@@ -17,7 +17,7 @@ use tessera_site::features::orders::{
     AccessionCache, OrderChange, OrderDetails, OrderError, OrderRequest, ReportSubject,
 };
 use tessera_site::features::reports::{Admission, DEFAULT_TITLE, FeedKind, FeedMessage};
-use tessera_site::internal::texts_before;
+use tessera_site::internal::{clear_parents_number, texts_before};
 use tessera_site::{SiteError, message};
 
 use super::intake::digest;
@@ -223,6 +223,7 @@ impl<'a> Translation<'a> {
         let named = (&record, documents.as_slice());
         let outcome = site.feeds.identity.report_patient(&sender.caller, named, &self.header.time).await?;
         for (kind, text) in patient.documents.iter().map(String::as_str).filter_map(removal) {
+            clear_parents_number(site, &sender.caller, &record, kind).await?;
             if site.feeds.identity.has_given(&sender.caller, &record, kind)? {
                 self.warn("PID", text);
                 self.applied.dispute = Some(text.to_owned());

@@ -48,6 +48,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Context as api::internal::KeptMessageApi>::operations(),
         <Operations as api::identity::IdentityApi>::operations(),
         <Operations as api::identity::RealNameApi>::operations(),
+        <Operations as api::internal::NewbornApi>::operations(),
         <Context as api::identity::IdentityReviewApi>::operations(),
         <Operations as api::identity::CrosswalkApi>::operations(),
         <Operations as api::laboratory::LaboratoryApi>::operations(),

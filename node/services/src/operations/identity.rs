@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use tessera_api::Result;
 use tessera_api::identity::{
     Attributes, IdentityAction, IdentityApi, IdentityDecideCall, IdentityDecideDone, IdentityDecision, IdentityIssue,
     IdentityListCall, IdentityListDone, IssueKind, IssueStudy, RealName, RealNameApi,
 };
+use tessera_api::internal::{HeldNumber, NewbornApi, NewbornCase, NewbornQuery, ParentsNumber};
+use tessera_api::{Error, Kind, Result};
 use tessera_base::time::rfc3339;
 use tessera_policy::Identifier;
 use tessera_site::catalogue::Description;
@@ -15,6 +16,7 @@ use tessera_site::catalogue::moves::MovedReports;
 use tessera_site::features::audit::Concerning;
 use tessera_site::features::identity as site;
 use tessera_site::features::identity::{Decided, IssueDetail};
+use tessera_site::internal::{self, NameConfirmation, NameOutcome};
 use tessera_site::message;
 use tessera_site::text::{Coded, English, Message};
 
@@ -70,14 +72,21 @@ fn issue_shown(issue: site::IdentityIssue) -> IdentityIssue {
             message!("{} links nothing: {}", identifier.reveal_command_form(), defect.coded()),
         ),
     };
-    let shown = |study: Description| IssueStudy {
-        patient: patient_line(&study),
-        study_uid: study.study,
-        study_date: study.study_date,
-    };
-    let studies = issue.studies.into_iter().map(shown).collect();
+    let studies = issue.studies.into_iter().map(study_shown).collect();
     let patient = issue.patient.reveal_command_form();
     IdentityIssue { kind, patient, detail: detail.to_string(), coded_detail: detail, studies }
+}
+
+fn study_shown(study: Description) -> IssueStudy {
+    IssueStudy { patient: patient_line(&study), study_uid: study.study, study_date: study.study_date }
+}
+
+fn number_shown(held: internal::HeldNumber) -> HeldNumber {
+    HeldNumber {
+        id: held.number.reveal_command_form(),
+        other_patient_ids: held.other_patient_ids.iter().map(Identifier::reveal_command_form).collect(),
+        may_remove: held.may_remove,
+    }
 }
 
 fn decision_shown(logged: LoggedDecision) -> IdentityDecision {
@@ -166,9 +175,38 @@ impl IdentityApi for Operations {
 
 impl RealNameApi for Operations {
     async fn confirm_real_name(&self, body: RealName) -> Result<IdentityDecideDone> {
-        let (caller, document) = (self.caller(), (body.id.as_str(), body.name.as_str()));
-        let decided = self.site.identity.review.confirm_name(&caller, &body.patient, document, &body.reason).await;
-        self.identity_decided(self.answer(decided)?, MovedReports::default()).await
+        let caller = self.caller();
+        let RealName { patient, id, name, reason, studies, .. } = body;
+        let confirmation = NameConfirmation { patient, number: id, name, reason, shown: studies };
+        let outcome = internal::confirm_shown_name(&self.site, &caller, confirmation).await;
+        let NameOutcome::Confirmed(decided) = self.answer(outcome)? else {
+            let why = "the patient has a study that was not shown; review the studies again";
+            return Err(Error::new(Kind::Conflict, "identity.study_not_shown", why));
+        };
+        self.identity_decided(decided, MovedReports::default()).await
+    }
+}
+
+impl NewbornApi for Operations {
+    async fn newborn_case(&self, body: NewbornQuery) -> Result<NewbornCase> {
+        let caller = self.caller();
+        let case = internal::newborn_case(&self.site, &caller, &body.patient).await;
+        let case = self.answer(case)?;
+        let mut about = vec![Concerning::Identifiers(vec![case.patient.clone()])];
+        about.extend(case.studies.iter().map(|study| Concerning::Study(study.study.clone())));
+        self.record_search("identity review", about).await?;
+        Ok(NewbornCase {
+            patient: case.patient.reveal_command_form(),
+            studies: case.studies.into_iter().map(study_shown).collect(),
+            numbers: case.numbers.into_iter().map(number_shown).collect(),
+        })
+    }
+
+    async fn remove_parents_number(&self, body: ParentsNumber) -> Result<IdentityDecideDone> {
+        let caller = self.caller();
+        let removed = internal::remove_parents_number(&self.site, &caller, &body.patient, &body.id, &body.reason).await;
+        self.answer(removed)?;
+        Ok(decision_done(message!("removed {}, which is a parent's number", body.id), Vec::new()))
     }
 }
 

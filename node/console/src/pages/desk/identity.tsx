@@ -4,12 +4,12 @@ import { useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
 import { Notice } from '../../components/feedback';
 import { Dialog } from '../../components/form';
-import { Readable } from '../../components/technical';
 import { Person } from '../../components/people';
 import { isUid, StudyName } from '../../components/studies';
 import { DataTable, PageControls, PagedTable, usePages } from '../../components/table';
-import { formatDate, formatName, formatTime } from '../../format';
+import { formatDate, formatTime } from '../../format';
 import { shownId, useText } from '../../i18n';
+import { AboutPatients } from './about_patients';
 import { IdentityDialog, type IdentityTask } from './identity_dialog';
 import { Merges } from './merges';
 
@@ -23,17 +23,6 @@ export function Identity() {
     { key: 'decisions', label: t('decisions'), children: <Decisions /> },
   ];
   return <Tabs destroyOnHidden items={items} />;
-}
-
-const IDENTIFIER = /\b(?:hospital:[^/]*\/|(?:resident|passport):)[^\s,()，、。：]+/g;
-/** The server writes a patient as `ISSUER/ID (NAME, SEX, BIRTH DATE)`, with a dash for what is unknown. */
-const PARTICULARS = /\(([^()]*), ([MFO-]), (\d{8}|-)\)/g;
-
-/** A text of the server that names patients. */
-function AboutPatients({ text = '' }: { text?: Schema['Message'] | string }) {
-  const { say, term } = useText();
-  const particulars = (_: string, name: string, sex: string, born: string) => `(${formatName(name)} · ${term('sex', sex)} · ${formatDate(born)})`;
-  return <Readable text={say(text).replace(PARTICULARS, particulars).replace(IDENTIFIER, shownId).replace(/(^|[ 、])\/(?=\w)/g, '$1')} />;
 }
 
 function Details({ text }: { text?: Schema['Message'] }) {
@@ -102,7 +91,12 @@ function Issue({ issue, onTask }: { issue: IdentityIssue; onTask: (task: Identit
       <div className="stack">
         <div className="row spread">
           <h2>{term('issue', kind)} · {shownId(patient)}</h2>
-          {kind === 'newborn' && button({ kind: 'confirmName', patient })}
+          {kind === 'newborn' && (
+            <div className="row">
+              {button({ kind: 'removeParentsNumber', patient })}
+              {button({ kind: 'confirmName', patient })}
+            </div>
+          )}
           {kind === 'invalid-identifier' && button({ kind: 'confirmId', patient })}
           {(kind === 'conflict' || kind === 'crosswalk-mismatch') && button({ kind: 'accept', studies: studies.map(it => it.study_uid) })}
         </div>

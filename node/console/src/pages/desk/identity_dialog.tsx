@@ -8,9 +8,10 @@ import { StudyPicker } from '../../components/studies';
 import { halfWidth } from '../../format';
 import { useText } from '../../i18n';
 import { Standing } from '../reports/documents';
+import { type NewbornDecision, NewbornDialog } from './newborn_dialog';
 
 export interface IdentityTask {
-  kind: 'accept' | 'keep' | 'correct' | 'move' | 'confirmId' | 'confirmName';
+  kind: 'accept' | 'keep' | 'correct' | 'move' | 'confirmId' | NewbornDecision;
   studies?: string[];
   study?: string;
   patient?: string;
@@ -18,7 +19,9 @@ export interface IdentityTask {
 
 type Values = Partial<Record<'study' | 'patient' | 'id' | 'patient_id' | 'issuer' | 'name' | 'sex' | 'birth_date', string>>;
 
-function actionOf(kind: Exclude<IdentityTask['kind'], 'confirmName'>, studies: string[], values: Values): Schema['IdentityAction'] {
+type ActionKind = Exclude<IdentityTask['kind'], NewbornDecision>;
+
+function actionOf(kind: ActionKind, studies: string[], values: Values): Schema['IdentityAction'] {
   const text = (name: keyof Values) => halfWidth(values[name] ?? '');
   const optional = (name: keyof Values) => values[name]?.trim() || undefined;
   const study = text('study');
@@ -69,16 +72,17 @@ interface Props {
   onClose: () => void;
 }
 
-export function IdentityDialog({ task, onDecided, onClose }: Props) {
+export function IdentityDialog({ task, ...handlers }: Props) {
+  const { kind, patient } = task;
+  if (kind === 'confirmName' || kind === 'removeParentsNumber') return <NewbornDialog decision={kind} patient={patient} {...handlers} />;
+  return <ActionDialog kind={kind} task={task} {...handlers} />;
+}
+
+function ActionDialog({ kind, task, onDecided, onClose }: Props & { kind: ActionKind }) {
   const { t, options } = useText();
-  const { kind, study, patient } = task;
+  const { study, patient } = task;
   const rewrites = kind === 'correct' || kind === 'move';
   async function decide({ reason, keep_reports = [], ...values }: Values & { reason: string; keep_reports?: string[] }) {
-    if (kind === 'confirmName') {
-      const body = { patient: halfWidth(values.patient ?? ''), id: halfWidth(values.id ?? ''), name: values.name ?? '', reason };
-      onDecided(await call(api.POST('/identity/real-names', { body })));
-      return;
-    }
     onDecided(await call(api.POST('/identity/decisions', { body: { action: actionOf(kind, task.studies ?? [], values), reason, keep_reports } })));
   }
   return (
@@ -86,13 +90,12 @@ export function IdentityDialog({ task, onDecided, onClose }: Props) {
       {(rewrites || kind === 'keep') && (
         <Field name="study" label="study" extra={rewrites && t('rewriteHelp')} required><StudyPicker studies={study ? [study] : undefined} disabled={!!study} /></Field>
       )}
-      {(kind === 'confirmId' || kind === 'confirmName') && (
+      {kind === 'confirmId' && (
         <>
           <Field name="patient" label="localId" required><Input /></Field>
           <Field name="id" label="documentId" required><Input placeholder="resident:…" /></Field>
         </>
       )}
-      {kind === 'confirmName' && <Field name="name" label="documentName" extra={t('documentNameHelp')} required><Input /></Field>}
       {kind === 'move' && (
         <div className="tiles">
           <Field name="patient_id" label="rightPatient" required><Input /></Field>

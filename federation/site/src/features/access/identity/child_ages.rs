@@ -3,7 +3,8 @@
 //! Once an age has shown a child, no later message links its patient ID to the mother, unless it states an age that
 //! can be hers. The studies that may be the child's await a person's decision either way.
 
-use tessera_policy::Identifier;
+use tessera_policy::internal::Age;
+use tessera_policy::{Identifier, IdentifierKind, StudyDate};
 
 use super::crosswalk::Amendment;
 use super::{FeedOutcome, IdentityFeed, PatientRecord};
@@ -52,12 +53,42 @@ impl IdentityFeed {
             return Ok(false);
         }
         for parent in parents {
-            let mut patient_ids = identities.supported_pairs(parent)?;
-            if !patient_ids.any(|other| other != *local && other.issuer() == local.issuer()) {
+            if identities.other_patient_ids(local, parent)?.is_empty() {
                 return Ok(false);
             }
         }
         Ok(true)
+    }
+
+    /// The parent's resident ID numbers that a child's own replaces, if that is among the stated ones.
+    pub(super) fn outgrown_numbers(&self, local: &Identifier, stated: &[Identifier]) -> Result<Vec<Identifier>> {
+        let year = self.today()?.map(StudyDate::year);
+        let is_resident = |number: &Identifier| number.resident_facts().is_some();
+        if !stated.iter().any(|number| is_resident(number) && !Age::from_years(0).suggests_parent(number, year)) {
+            return Ok(Vec::new());
+        }
+        let borrowed = self.input.identities.borrowed_numbers(local)?;
+        Ok(borrowed.into_iter().filter(|number| is_resident(number) && !stated.contains(number)).collect())
+    }
+
+    /// Applies a cleared field to a parent's number on a child's own patient ID, where it links nothing.
+    pub(crate) async fn clear_parents_number(
+        &self,
+        program: &Caller,
+        patient: &PatientRecord,
+        kind: IdentifierKind,
+    ) -> Result<()> {
+        let local = self.local(program, &patient.issuer, &patient.patient_id)?;
+        let _changing = self.merges.changing.lock().await;
+        if !self.has_given(program, patient, kind)? {
+            return Ok(());
+        }
+        let mut dropped = Vec::from_iter(self.input.identities.borrowed_numbers(&local)?);
+        dropped.retain(|number| number.kind() == kind);
+        if dropped.is_empty() {
+            return Ok(());
+        }
+        self.amend(program, Amendment { local, added: Vec::new(), dropped }, &mut FeedOutcome::default()).await
     }
 
     /// Whether a patient ID's stated age keeps it from gaining a number. One that it has may be its own.

@@ -179,6 +179,8 @@ impl IdentityReview {
         if let IdentityAction::Confirm { patient, identifier } = &decision.action {
             return Ok((self.confirm(patient, identifier, &by).await?, MovedReports::default()));
         }
+        let is_correction = matches!(decision.action, IdentityAction::Correct { .. });
+        let why = by.why.clone();
         let this = self.clone();
         let work = move || this.decide_on_studies(decision.action, keep, &by, &progress);
         let decided = self.runtime.offload(work).await;
@@ -187,6 +189,12 @@ impl IdentityReview {
         let mut decided = decided?;
         if let Decided::Accepted { still_in_doubt, .. } = &mut decided.0 {
             still_in_doubt.retain(|uid| matches!(self.study_seen_by(caller, uid), Ok(Some(_))));
+        }
+        if let Decided::Corrected { study, needs_review, .. } = &mut decided.0
+            && is_correction
+            && *needs_review
+        {
+            *needs_review = self.remove_refuted_numbers(caller, &study.study, &why).await?;
         }
         audit.sync().await?;
         Ok(decided)

@@ -114,8 +114,8 @@ impl IdentityFeed {
         }
         let _changing = self.merges.changing.lock().await;
         for local in [vec![local.clone()], self.retired(&local)?].concat() {
-            let amendment =
-                Amendment { added: patient.without_removed().rows(&local, documents), local, dropped: Vec::new() };
+            let dropped = self.outgrown_numbers(&local, &valid(documents))?;
+            let amendment = Amendment { added: patient.without_removed().rows(&local, documents), local, dropped };
             self.amend(caller, amendment, &mut outcome).await?;
         }
         Ok(outcome)

@@ -12,6 +12,7 @@ mod events;
 mod feed;
 mod lookalikes;
 mod merges;
+pub(crate) mod newborn_review;
 mod newborns;
 mod real_names;
 mod reconcile;

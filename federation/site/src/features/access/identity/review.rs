@@ -181,26 +181,40 @@ impl IdentityReview {
         Ok(Some(IdentityIssue { patient, detail, studies: vec![study.description] }))
     }
 
+    /// One issue for all the studies of a patient ID that may be a newborn's, because one decision releases them all.
+    fn newborn_issue(patient: Identifier, mut studies: Vec<Description>) -> IdentityIssue {
+        studies.sort_by(|one, other| one.study_date.cmp(&other.study_date));
+        IdentityIssue { patient, detail: IssueDetail::CrosswalkMismatch(vec![UnlinkedReason::Newborn]), studies }
+    }
+
     /// Conflicts first, then competing numbers, then crosswalk mismatches, each by patient.
     fn conflict_issues(&self) -> Result<Vec<IdentityIssue>> {
         let (mut issues, mut listed) = (Vec::new(), BTreeSet::new());
+        let mut newborns = BTreeMap::<Identifier, Vec<Description>>::new();
         let mut marked = self.marked_studies().collect::<Result<Vec<_>>>()?;
         marked.sort_by(|one, other| one.description.study.cmp(&other.description.study));
         for study in marked {
             let resolution = self.identities.resolve(&study)?;
             let patient = resolution.local.clone();
-            if may_be_borrowed(&resolution) {
+            let stated_id = self.identities.stated_patient_id(&study).unwrap_or_else(|| patient.clone());
+            let may_be_newborns = self.identities.may_be_newborns(&study, &resolution)?;
+            if may_be_newborns {
+                newborns.entry(stated_id).or_default().push(study.description.clone());
+            } else if may_be_borrowed(&resolution) {
                 let detail = IssueDetail::CrosswalkMismatch(resolution.stopped.to_vec());
-                issues.push(IdentityIssue {
-                    patient: self.identities.stated_patient_id(&study).unwrap_or_else(|| patient.clone()),
-                    detail,
-                    studies: vec![study.description.clone()],
-                });
+                issues.push(IdentityIssue { patient: stated_id, detail, studies: vec![study.description.clone()] });
             }
             if listed.contains(&study.description.study) || !self.is_still_marked(&study, &resolution)? {
                 continue;
             }
-            let group = self.identities.group_of(&study, &patient)?;
+            let mut group = self.identities.group_of(&study, &patient)?;
+            // A conflict with a newborn's study is no issue of its own, because accepting it would link nothing.
+            if group.competing_numbers().is_empty() {
+                if may_be_newborns {
+                    continue;
+                }
+                group = self.identities.without_newborns(group)?;
+            }
             let patient_ids = group.statements.iter().map(|stated| stated.local.clone()).collect();
             let detail = match (group.competing_numbers(), self.identities.conflict_with(&study, &group)?) {
                 (numbers, _) if !numbers.is_empty() => IssueDetail::CompetingNumbers { patient_ids, numbers },
@@ -211,6 +225,7 @@ impl IdentityReview {
             listed.extend(studies.iter().map(|study| study.study.clone()));
             issues.push(IdentityIssue { patient, detail, studies });
         }
+        issues.extend(newborns.into_iter().map(|(patient, studies)| Self::newborn_issue(patient, studies)));
         issues.sort_by_cached_key(|issue| {
             (
                 matches!(issue.detail, IssueDetail::CrosswalkMismatch(_)),

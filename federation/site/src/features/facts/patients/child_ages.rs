@@ -115,7 +115,7 @@ impl Child {
 
 impl Identities {
     /// A patient ID, and those that its rows give to the same patient: a merge's survivor, or another system's.
-    fn patient_ids_of(&self, local: &Identifier) -> Result<Vec<Identifier>> {
+    pub(super) fn patient_ids_of(&self, local: &Identifier) -> Result<Vec<Identifier>> {
         let mut all = vec![local.clone()];
         for row in self.rows.of(local)? {
             let other = row.parsed.identifier();
@@ -156,12 +156,17 @@ impl Identities {
         Ok(children.into_iter().min_by_key(|child| child.born_from))
     }
 
+    /// Whether a study may be that of a child whose age a message stated, under a patient ID with its parent's number.
+    pub(super) fn may_be_stated_childs(&self, local: &Identifier, study: &Description) -> Result<bool> {
+        match self.child_under_parent(local)? {
+            Some(child) => self.may_be_childs(&child, study),
+            None => Ok(false),
+        }
+    }
+
     /// Drops the links of a study that may be a child's, and would be linked to its parent.
     pub(super) fn without_parent(&self, mut resolution: Resolution, study: &Description) -> Result<Resolution> {
-        if !resolution.linked.is_empty()
-            && let Some(child) = self.child_under_parent(&resolution.local)?
-            && self.may_be_childs(&child, study)?
-        {
+        if !resolution.linked.is_empty() && self.may_be_stated_childs(&resolution.local, study)? {
             resolution.linked.clear();
             resolution.stopped.push(UnlinkedReason::Newborn);
         }

@@ -16,6 +16,7 @@ mod issuers;
 mod links;
 mod local_patients;
 mod lost_conflicts;
+mod newborn_studies;
 mod particulars;
 mod refiling;
 mod resolve;
