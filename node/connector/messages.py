@@ -13,6 +13,7 @@ MEANINGS = {
     "signer or time of signing is a placeholder": "审核医师或审核时间未实际填写，报告暂不归档",
     "may be the mother's": "新生儿的证件号可能是母亲的，未关联",
     "a newborn cannot share": "新生儿不能与母亲共用患者号，请为其单独建档；如患者确为成人，请到“身份核对”确认本名",
+    "child's study was moved": "患儿的检查已改归其他患者号，请改用患儿本人的患者号；如年龄填错，请更正",
     "was not linked": "证件号无效或有冲突，未关联",
     "no physician or radiologist account": "开单医生没有账号，不会收到互认提醒",
     "no encounter was opened": "接诊医生未填写或没有账号，未建立就诊关系",

@@ -42,7 +42,7 @@ pub use crate::features::missing_reports::{MissingReports, ReportFate};
 pub use crate::features::orders::authorship::{Answer, Author, Limit, NewAnswers, Save};
 pub use crate::features::orders::conditions::conditions_of;
 pub use crate::features::orders::order::awaits_first_check;
-pub use crate::features::patients::child_ages::StatedAge;
+pub use crate::features::patients::child_ages::{AgeOutcome, StatedAge};
 pub use crate::features::policy::kinds::DocumentKind;
 pub use crate::features::policy::revisions::{Edit, Revision, Revisions};
 pub use crate::features::recognition::assumptions::{Assumption, assumption_of, reject_assumption};
@@ -78,9 +78,14 @@ pub async fn sign_off(site: &Site) -> crate::Result<()> {
     crate::features::sign_off::sign_off(&base.completeness.liveness, &base.catalogue, &*base.ports.runtime).await
 }
 
-/// Takes the age that a message states. It fails for a child under a patient ID that stays linked to its mother.
-pub async fn report_age(site: &Site, program: &Caller, patient: &PatientRecord, stated: StatedAge) -> Result<()> {
-    site.feeds.identity.report_age(program, patient, stated).await
+/// Takes the age that a message states. The outcome says whether the rest of the message may be applied.
+pub async fn judge_age(
+    site: &Site,
+    program: &Caller,
+    patient: &PatientRecord,
+    stated: StatedAge,
+) -> Result<AgeOutcome> {
+    site.feeds.identity.judge_age(program, patient, stated).await
 }
 
 /// Takes a cleared document field, which removes only a parent's number from a child's own patient ID.

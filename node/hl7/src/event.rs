@@ -63,10 +63,21 @@ pub fn read(message: &Message, profile: &Profile) -> Result<Reading, Fault> {
 /// Like [`read`], but a value that the message removes from a patient, a visit or an order is [`crate::REMOVED`]. Among
 /// the documents of a patient update, that stands for the resident ID number, or after `passport:` for the passport.
 pub fn read_update(message: &Message, profile: &Profile) -> Result<Reading, Fault> {
+    read_body(message, update_body(message), profile)
+}
+
+/// Like [`read_update`], as if the message stated no age.
+pub fn read_without_age(message: &Message, profile: &Profile) -> Result<Reading, Fault> {
+    let mut body = update_body(message);
+    body.segments.retain(|segment| !crate::newborn::is_age(*segment));
+    read_body(message, body, profile)
+}
+
+fn update_body(message: &Message) -> Group<'_> {
     let mut body = message.body();
     // A result only names its patient.
     body.marks_nulls = message.header.kind != "ORU";
-    read_body(message, body, profile)
+    body
 }
 
 fn read_body(message: &Message, body: Group<'_>, profile: &Profile) -> Result<Reading, Fault> {

@@ -3,7 +3,7 @@
 use tessera_policy::Identifier;
 use tessera_policy::internal::{Age, is_placeholder_number};
 
-use crate::message::Group;
+use crate::message::{Group, Segment};
 use crate::values::timestamp;
 use crate::{Condition, Fault, FieldPath, Message, Patient, Profile, observation};
 
@@ -12,6 +12,8 @@ pub const AGE_CODE: &str = "30525-0";
 const REPORTED_AGE_CODE: &str = "21612-7";
 /// The field of PID with the mother's identifiers.
 const MOTHER: usize = 21;
+/// Of an age that is quoted.
+const QUOTED_CHARS_MAX: usize = 16;
 
 /// The warning that a document was left out.
 pub fn parents_document() -> Fault {
@@ -20,17 +22,25 @@ pub fn parents_document() -> Fault {
     Fault::warning("PID", text)
 }
 
-/// The age that a message states for its patient.
-pub fn stated_age(message: &Message) -> Option<Age> {
-    age(&message.body())
+/// The age that a message states for its patient, and how it is written there.
+pub fn stated_age(message: &Message) -> Option<(Age, String)> {
+    written_age(&message.body())
 }
 
-fn age(group: &Group<'_>) -> Option<Age> {
-    let stated = group.all("OBX").find(|segment| {
-        let code = segment.field(3).value();
-        code == AGE_CODE || code == REPORTED_AGE_CODE
-    })?;
-    Age::with_unit(&observation::value(stated), &observation::unit(stated))
+pub(crate) fn is_age(segment: Segment<'_>) -> bool {
+    segment.name() == "OBX" && [AGE_CODE, REPORTED_AGE_CODE].contains(&segment.field(3).value().as_str())
+}
+
+fn written_age(group: &Group<'_>) -> Option<(Age, String)> {
+    let stated = group.all("OBX").find(|segment| is_age(*segment))?;
+    let mut written = observation::value(stated);
+    let unit = observation::unit(stated);
+    let age = Age::with_unit(&written, &unit)?;
+    if Age::read(&written) != Some(age) {
+        written.push_str(&unit);
+    }
+    let quoted = written.trim().chars().filter(|letter| !letter.is_control()).take(QUOTED_CHARS_MAX).collect();
+    Some((age, quoted))
 }
 
 /// Empty if the sender is known to use the field for the patient's own numbers.
@@ -59,7 +69,7 @@ pub(crate) fn separate_from_parent(
         let text = "the patient ID is also the mother's; give the child its own";
         return Err(Fault::new(Condition::DuplicateKey, "PID-21", text));
     }
-    let age = age(group);
+    let age = written_age(group).map(|(age, _)| age);
     let year = timestamp(&group.field("MSH", 7).value()).and_then(|time| time[..4].parse().ok());
     let is_parents = |written: &str| {
         let Ok(document) = Identifier::parse(written) else { return false };

@@ -10,7 +10,7 @@ use super::harness::{A, B, World, identifier, image_of, ok, patient, ready};
 use crate::catalogue::{self, Description};
 use crate::features::identity::newborn_review::{NameConfirmation, NameOutcome};
 use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
-use crate::features::patients::child_ages::StatedAge;
+use crate::features::patients::child_ages::{AgeOutcome, StatedAge};
 
 const MOTHER: &str = "resident:000000198001010021";
 const CHILD: &str = "resident:000000202506010026";
@@ -415,6 +415,29 @@ fn a_childs_own_patient_id_loses_the_mothers_number() {
         }
         assert!(mothers_history(&world).is_empty() && under_review(&world).is_empty(), "{remedy:?}");
         assert!(!is_linked(&world, 1, MOTHER) && is_linked(&world, 2, MOTHER), "{remedy:?}");
+    }
+}
+
+#[test]
+fn a_retried_age_is_overruled_unless_the_childs_study_was_moved() {
+    for (is_moved, expected) in [(false, AgeOutcome::Overruled), (true, AgeOutcome::OfMovedChild)] {
+        let world = World::new();
+        let caller = world[A].caller();
+        let mother = record("1", "", "");
+        let judge = || ok(world[A].feeds.identity.judge_age(&caller, &mother, stated("3天", "20260520", 1)));
+        link_to_mother(&world);
+        store_as_mother(&world, BEFORE_BIRTH, "20260331");
+        store_as_mother(&world, AFTER_BIRTH, "20260520");
+        assert_eq!(judge(), AgeOutcome::UnderParent);
+        if is_moved {
+            let attributes = Attributes::default();
+            let action =
+                IdentityAction::Move { study: AFTER_BIRTH.into(), patient_id: "2".into(), issuer: None, attributes };
+            let decision = IdentityDecision { action, reason: "the child's".into() };
+            ok(world[A].identity.review.decide(&caller, decision, Arc::new(drop)));
+        }
+        confirm_name(&world, 1, "测试").expect("a confirmation");
+        assert_eq!(judge(), expected);
     }
 }
 

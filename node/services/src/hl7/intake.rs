@@ -7,9 +7,9 @@ use std::sync::atomic::Ordering;
 use tessera_base::internal::spawn_blocking;
 use tessera_base::time::now_ms;
 use tessera_hl7::{Charset, Condition, Fault, Flagged, Header, Message, Profile, Reading, Zone};
-use tessera_policy::internal::Age;
-use tessera_site::internal::{StatedAge, report_age};
+use tessera_site::internal::{AgeOutcome, StatedAge, judge_age};
 
+use super::ages::MessageAge;
 use super::kept::{Kept, KeptId, State};
 use super::merges;
 use super::receipts::Digest;
@@ -52,7 +52,7 @@ pub struct Parsed {
     pub content: Digest,
     pub reading: Result<Reading, Fault>,
     pub flagged: Vec<Vec<Flagged>>,
-    pub age: Option<Age>,
+    pub age: Option<MessageAge>,
 }
 
 pub fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Digest {
@@ -67,13 +67,14 @@ pub(super) fn receipt(sender: &Sender, content: &Digest) -> Digest {
 
 pub fn parse(bytes: &[u8], charset: Option<Charset>, profile: &Profile) -> Parsed {
     match Message::parse(bytes, charset) {
-        Ok(message) => Parsed {
-            content: digest(message.identity().map(str::as_bytes)),
-            reading: tessera_hl7::read_update(&message, profile).and_then(super::reports::prepared),
-            flagged: tessera_hl7::flagged(&message),
-            age: tessera_hl7::internal::stated_age(&message),
-            header: Header { time: message.sent(profile), ..message.header },
-        },
+        Ok(message) => {
+            let reading = tessera_hl7::read_update(&message, profile).and_then(super::reports::prepared);
+            let age = reading.as_ref().ok().and_then(|reading| MessageAge::read(&message, profile, reading));
+            let content = digest(message.identity().map(str::as_bytes));
+            let flagged = tessera_hl7::flagged(&message);
+            let header = Header { time: message.sent(profile), ..message.header };
+            Parsed { header, content, reading, flagged, age }
+        }
         Err(fault) => Parsed {
             header: Header::peek(bytes, charset),
             content: digest([bytes]),
@@ -94,7 +95,6 @@ struct Intake<'a> {
     arrival: &'a Arrival,
     header: &'a Header,
     id: KeptId,
-    age: Option<Age>,
 }
 
 impl Intake<'_> {
@@ -126,6 +126,7 @@ impl Intake<'_> {
         content: &Digest,
         reading: Result<Reading, Fault>,
         flagged: &[Vec<Flagged>],
+        age: Option<MessageAge>,
     ) -> Result<(Outcome, Vec<Fault>), Fault> {
         let gateway = self.gateway;
         let receipt = receipt(sender, content);
@@ -142,18 +143,21 @@ impl Intake<'_> {
         let reading = reading?;
         let was_accepted = gateway.kept.get(&self.id).is_some_and(|it| it.state != State::Rejected);
         let translation = Translation::new(gateway, sender, self.header, received_ms);
-        let mut age_outcome = Ok(());
-        if let Some(age) = self.age
+        let mut age_outcome = Ok(AgeOutcome::Accepted);
+        if let Some(age) = &age
             && let Some((patient, day)) = ages::subject(&reading.event, &self.header.time)
         {
-            let stated = StatedAge { age, day, message: *content };
-            age_outcome = report_age(&gateway.site, &sender.caller, &translation.record(patient), stated).await;
+            let stated = StatedAge { age: age.age, day, message: *content };
+            age_outcome = judge_age(&gateway.site, &sender.caller, &translation.record(patient), stated).await;
         }
         // A critical finding cannot wait until the patient's identity is decided.
         if !was_accepted && !sender.config.critical_flags.is_empty() {
             super::critical::raise(gateway, sender, &translation, &reading.event, flagged).await.map_err(fault_of)?;
         }
-        age_outcome.map_err(fault_of)?;
+        let reading = match age {
+            Some(age) => age.decide(age_outcome.map_err(fault_of)?, reading)?,
+            None => reading,
+        };
         let applied = Translation::apply(self.gateway, sender, self.header, reading, received_ms).await?;
         match applied.dispute.as_ref().filter(|_| applied.waiting.is_empty()) {
             Some(cause) => self.keep(State::Disputed, cause.clone(), Some(&applied))?,
@@ -216,7 +220,7 @@ pub(super) async fn receive_one(gateway: &Gateway, arrival: &Arrival) -> (Receiv
     let merged = merges::patient_ids(&reading);
     let key = digest([arrival.address.to_string().as_bytes(), &content]);
     let id = arrival.retried.unwrap_or(std::array::from_fn(|at| key[at]));
-    let intake = Intake { gateway, arrival, header: &header, id, age };
+    let intake = Intake { gateway, arrival, header: &header, id };
     let result = match (sender, reading) {
         _ if arrival.is_cut => {
             let text = format!("the message exceeds {} MiB; send a smaller file", MESSAGE_BYTES_MAX >> 20);
@@ -229,7 +233,7 @@ pub(super) async fn receive_one(gateway: &Gateway, arrival: &Arrival) -> (Receiv
             if arrival.retried.is_none() {
                 sender.last_message_ms.store(now_ms(), Ordering::Relaxed);
             }
-            intake.apply(sender, &content, reading, &flagged).await
+            intake.apply(sender, &content, reading, &flagged, age).await
         }
     };
     let (mut outcome, mut faults) = result.unwrap_or_else(|fault| intake.reject(fault));

@@ -9,10 +9,30 @@ use tessera_policy::{Identifier, IdentifierKind, StudyDate};
 use super::crosswalk::Amendment;
 use super::{FeedOutcome, IdentityFeed, PatientRecord};
 use crate::features::patients::IdentityError;
-use crate::features::patients::child_ages::StatedAge;
-use crate::{Caller, Result};
+use crate::features::patients::child_ages::{AgeOutcome, StatedAge};
+use crate::{Caller, Result, SiteError};
 
 impl IdentityFeed {
+    /// Takes the age that a message states, and says what follows for the rest of the message.
+    pub(crate) async fn judge_age(
+        &self,
+        program: &Caller,
+        patient: &PatientRecord,
+        stated: StatedAge,
+    ) -> Result<AgeOutcome> {
+        let identities = &self.input.identities;
+        let local = self.local(program, &patient.issuer, &patient.patient_id)?;
+        match self.report_age(program, patient, stated).await {
+            Ok(()) if identities.is_age_overruled(&local, &stated)? => Ok(AgeOutcome::Overruled),
+            Ok(()) => Ok(AgeOutcome::Accepted),
+            Err(SiteError::Identity(IdentityError::NewbornUnderParent)) => {
+                let is_moved = identities.has_moved_childs_study(&local)?;
+                Ok(if is_moved { AgeOutcome::OfMovedChild } else { AgeOutcome::UnderParent })
+            }
+            Err(error) => Err(error),
+        }
+    }
+
     /// Takes the age that a message states, before the rest of it is applied. It fails for a child under a patient ID
     /// that stays linked to its mother, whose history the child's orders and visits would open.
     pub(crate) async fn report_age(&self, program: &Caller, patient: &PatientRecord, stated: StatedAge) -> Result<()> {

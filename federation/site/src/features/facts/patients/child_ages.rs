@@ -46,6 +46,18 @@ pub struct StatedAge {
     pub message: [u8; 32],
 }
 
+/// What a message's age means for the rest of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AgeOutcome {
+    Accepted,
+    /// A person has decided that the age is a mistake, so the message applies as if it had none.
+    Overruled,
+    /// The message is refused, because its patient ID is an adult's. A person may yet overrule the age.
+    UnderParent,
+    /// The same, but a person has given the child's study to another patient, so the age stands.
+    OfMovedChild,
+}
+
 /// The order of variants is part of the disk format.
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
 enum AgeState {
@@ -182,6 +194,11 @@ impl Identities {
             return Err(IdentityError::NewbornUnderParent.into());
         }
         Ok(is_overruled)
+    }
+
+    /// Whether a moved study has borne out a child's age under this patient ID, so that nobody can overrule it.
+    pub(crate) fn has_moved_childs_study(&self, local: &Identifier) -> Result<bool> {
+        Ok(CHILD_AGES.get(&self.store, local)?.is_some_and(|child| child.has_moved_study))
     }
 
     /// Records that a person has moved a study away. If it may be a child's, that bears out the stated age.
