@@ -21,6 +21,7 @@ MEANINGS = {
     "in force under another": "该编号在另一个患者号下仍然有效；如系更换了患者，请让视图将原记录标为结束或撤回",
     "is still linked": "证件号已清空，但原号码仍与该患者关联，请在“HL7 接口”页面核查",
     "disagree on": "患者信息不一致",
+    "awaits a decision under Identity": "检查已收到，正在“身份核对”中等待处理，报告暂未归档",
     "date or item does not fit": "已有同号检查，但日期或项目对不上，报告暂未归档，请核对检查日期",
     "has not arrived": "影像尚未到达，到达后自动处理",
     "not final": "报告尚未审核，暂不归档",

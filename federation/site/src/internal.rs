@@ -39,6 +39,7 @@ pub use crate::features::identity::newborn_review::{HeldNumber, NameConfirmation
 pub use crate::features::leases::{LEASE_MS, Leases, LookKind, Opened, Opening};
 pub use crate::features::lost_reports::{LostReport, LostReports};
 pub use crate::features::missing_reports::{MissingReports, ReportFate};
+use crate::features::orders::ReportSubject;
 pub use crate::features::orders::authorship::{Answer, Author, Limit, NewAnswers, Save};
 pub use crate::features::orders::conditions::conditions_of;
 pub use crate::features::orders::order::awaits_first_check;
@@ -115,6 +116,11 @@ pub async fn remove_parents_number(
     reason: &str,
 ) -> Result<()> {
     site.identity.review.remove_parents_number(caller, patient, number, reason).await
+}
+
+/// Whether a report's study has arrived, but is kept from the report's patient until its identity is decided.
+pub fn has_held_study(site: &Site, subject: &ReportSubject) -> Result<bool> {
+    site.orders.has_held_study(subject)
 }
 
 pub fn leases(site: &Site) -> &Arc<Leases> {

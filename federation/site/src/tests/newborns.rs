@@ -10,6 +10,7 @@ use super::harness::{A, B, World, identifier, image_of, ok, patient, ready};
 use crate::catalogue::{self, Description};
 use crate::features::identity::newborn_review::{NameConfirmation, NameOutcome};
 use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
+use crate::features::orders::ReportSubject;
 use crate::features::patients::child_ages::{AgeOutcome, StatedAge};
 
 const MOTHER: &str = "resident:000000198001010021";
@@ -438,6 +439,33 @@ fn a_retried_age_is_overruled_unless_the_childs_study_was_moved() {
         }
         confirm_name(&world, 1, "测试").expect("a confirmation");
         assert_eq!(judge(), expected);
+    }
+}
+
+#[test]
+fn a_reports_study_is_held_while_it_is_kept_from_the_mother() {
+    let world = World::new();
+    link_to_mother(&world);
+    for (study, name, accession) in [(BEFORE_BIRTH, "测试", "A1"), (AFTER_BIRTH, "测试之女", "A2")] {
+        world[A].store_quiet(Description {
+            patient_name: name.into(),
+            birth_date: "19800101".into(),
+            study_date: "20260520".into(),
+            accession: accession.into(),
+            ..image_of(study, "TRIAL", "1")
+        });
+    }
+    for (accession, expected) in [("A1", false), ("A2", true), ("A3", false)] {
+        let subject = ReportSubject {
+            site: world[A].caller().site.clone(),
+            patient: record("1", "", ""),
+            study_uid: String::new(),
+            accession: accession.into(),
+            order_numbers: Default::default(),
+            procedure: String::new(),
+            observed: String::new(),
+        };
+        assert_eq!(world[A].orders.has_held_study(&subject).expect("a working disk"), expected, "{accession}");
     }
 }
 

@@ -38,7 +38,7 @@ export const HL7_TERMS = {
   hl7State: {
     rejected: ['Rejected', '已拒收'],
     disputed: ['Identity or report in dispute', '身份信息冲突或报告待核对'],
-    waiting: ['Waiting for images', '等待图像'],
+    waiting: ['Waiting to be attached', '等待归档'],
   },
   hl7RowKind: {
     patient: ['Patient (JSON)', '患者（JSON）'],

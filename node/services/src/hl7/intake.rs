@@ -13,12 +13,10 @@ use super::ages::MessageAge;
 use super::kept::{Kept, KeptId, State};
 use super::merges;
 use super::receipts::Digest;
-use super::translate::{Applied, Translation, WAITING_UNFITTING, fault_of};
-use super::{Gateway, Sender, ages};
+use super::translate::{Applied, Translation, fault_of};
+use super::{Gateway, Sender, ages, waiting};
 
 pub const MESSAGE_BYTES_MAX: usize = 16 << 20;
-/// Why a withdrawal is kept.
-pub const WAITING_WITHDRAWAL: &str = "the withdrawn report's study has not arrived";
 pub const FORMER_NUMBERING: &str =
     "it has the former HIS's patient IDs; give its sender the former issuer, or discard it";
 pub const UNLISTED_APPLICATION: &str = "this application is not listed for this address; add it under [[hl7.sender]]";
@@ -162,11 +160,10 @@ impl Intake<'_> {
         match applied.dispute.as_ref().filter(|_| applied.waiting.is_empty()) {
             Some(cause) => self.keep(State::Disputed, cause.clone(), Some(&applied))?,
             None if applied.waiting.is_empty() => gateway.kept.remove(&self.id).map_err(fault_of)?,
-            None if applied.is_withdrawal => self.keep(State::Waiting, WAITING_WITHDRAWAL.into(), Some(&applied))?,
-            None if applied.has_unfitting_study => {
-                self.keep(State::Waiting, WAITING_UNFITTING.into(), Some(&applied))?
+            None => {
+                let earlier = gateway.kept.get(&self.id).map(|kept| kept.cause.clone()).unwrap_or_default();
+                self.keep(State::Waiting, waiting::cause(&applied, &earlier).to_owned(), Some(&applied))?;
             }
-            None => self.keep(State::Waiting, "the report's study has not arrived".into(), Some(&applied))?,
         }
         gateway.receipts.add(&sender.caller.site, &receipt).map_err(fault_of)?;
         Ok((Outcome::Accepted, applied.warnings))

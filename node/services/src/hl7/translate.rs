@@ -17,12 +17,12 @@ use tessera_site::features::orders::{
     AccessionCache, OrderChange, OrderDetails, OrderError, OrderRequest, ReportSubject,
 };
 use tessera_site::features::reports::{Admission, DEFAULT_TITLE, FeedKind, FeedMessage};
-use tessera_site::internal::{clear_parents_number, texts_before};
+use tessera_site::internal::{clear_parents_number, has_held_study, texts_before};
 use tessera_site::{SiteError, message};
 
 use super::intake::digest;
 use super::reports::{adopt_filed_form, completed, has_sections, order_of};
-use super::{Gateway, Sender};
+use super::{Gateway, Sender, waiting};
 use crate::operations::settle;
 
 /// Why a report is kept although a study has its number.
@@ -50,6 +50,8 @@ pub struct Applied {
     pub is_withdrawal: bool,
     /// A waiting report's number is on a study of another date or item.
     pub has_unfitting_study: bool,
+    /// A waiting report's study awaits a decision on its identity.
+    pub has_held_study: bool,
 }
 
 pub fn fault_of(error: SiteError) -> Fault {
@@ -337,6 +339,13 @@ impl<'a> Translation<'a> {
                 // Most cancelled orders never get a study.
                 None if report.status == ReportStatus::Cancelled && !self.has_waiting_report(&subject) => {
                     self.warn("OBR-25", "the report is not final, so it was not attached");
+                }
+                None if has_held_study(&self.gateway.site, &subject).map_err(fault_of)? => {
+                    let is_withdrawal = kind == FeedKind::Withdrawal;
+                    self.warn("OBR", if is_withdrawal { waiting::WITHDRAWAL_HELD } else { waiting::HELD });
+                    self.applied.waiting.push(subject);
+                    self.applied.is_withdrawal |= is_withdrawal;
+                    self.applied.has_held_study = true;
                 }
                 None if kind == FeedKind::Withdrawal => {
                     self.warn("OBR", "the study has not arrived; the withdrawal will be applied when it does");

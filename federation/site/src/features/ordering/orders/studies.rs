@@ -122,6 +122,29 @@ impl Orders {
         Ok(studies.iter().any(|study| subject.numbers().iter().any(|number| has_accession(study, number))))
     }
 
+    /// Whether a study with a report's patient ID and number is kept from that patient until its identity is decided.
+    pub(crate) fn has_held_study(&self, subject: &ReportSubject) -> Result<bool> {
+        let identities = &self.input.identities;
+        let aliases = self.subject_aliases(subject)?;
+        let mut orders = self.book.of_patient(&aliases);
+        orders.retain(|order| {
+            order.details.numbers().any(|number| !number.is_empty() && subject.numbers().contains(number))
+        });
+        let is_meant = |study: &StudyRecord| {
+            subject.numbers().iter().any(|number| has_accession(study, number))
+                || orders.iter().any(|order| has_accession(study, &order.details.accession))
+        };
+        for local in &aliases {
+            for study in identities.studies_of(local)? {
+                let is_own = study.site == subject.site.as_str() && study.fetched_from.is_none();
+                if is_own && is_meant(&study) && !identities.belongs_to(&study, &aliases) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
     /// The only study that `find` gives for the single items of the newest order with the subject's numbers.
     /// A report must not be attached to it, because it may be about an item that still lacks its study.
     pub fn study_of_any_item(
