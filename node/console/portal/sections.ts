@@ -57,6 +57,8 @@ const NONE = /^(无|否|没有|未见|未发现|阴性|非|不是|none|no|negati
 
 /** A structured report of ours files its signatures as a note, which leaves this heading with nothing of its own. */
 const EMPTY_NOTE = /^\s*备注\s*[:：]?\s*$/;
+/** An HL7 message's observation of the patient's age, as in `conclusion.rs`. It interrupts a section without ending it. */
+const AGE = /\n *\n *(?:年龄|患者年龄|病人年龄|age|patient age|age - reported):\n[\d.<岁周年个月天日小时分钟新生儿 adhikmnorswy]+(?=\n|$)/gi;
 const AUTHOR = /报告医[师生]\s*[:：]\s*(\S+)/g;
 
 const indentOf = (line: string): number => line.search(/[^ ]|$/);
@@ -127,7 +129,9 @@ export function sectionsOf(text: string): Section[] {
   const banners: string[] = [];
   while (lines.length && BANNER.test(lines[0]!) && !headingsIn(lines[0]!).length) banners.push(lines.shift()!);
   const banner: Section = { kind: 'banner', text: banners.join('\n') };
-  const passages = passagesOf(lines).filter(passage => passage.text.trim() && !(passage.kind === 'other' && EMPTY_NOTE.test(passage.text)));
+  const body = lines.join('\n');
+  const ages = (body.match(AGE) ?? []).map((age): Passage => ({ kind: 'other', text: age }));
+  const passages = [...ages, ...passagesOf(body.replace(AGE, '').split('\n'))].filter(passage => passage.text.trim() && !(passage.kind === 'other' && EMPTY_NOTE.test(passage.text)));
   const sections = passages.map(({ kind, text: written }): Section => {
     const isDenied = kind === 'critical' && NONE.test(written.trim());
     return isDenied ? { kind: 'other', text: `危急值：${written.trim()}` } : { kind, text: written };
@@ -135,7 +139,7 @@ export function sectionsOf(text: string): Section[] {
   const count = (kind: Kind): number => sections.filter(section => section.kind === kind).length;
   // Several impressions belong to several examinations, which only their places tell apart.
   const isDivisible = count('impression') === 1 || (!count('impression') && count('critical') > 0);
-  return ordered([banner, ...(isDivisible ? sections : [{ kind: 'other' as const, text: lines.join('\n') }])]);
+  return ordered([banner, ...(isDivisible ? sections : [{ kind: 'other' as const, text: body }])]);
 }
 
 export const isHeaded = (kind: Kind): kind is Headed => kind !== 'banner' && kind !== 'other';

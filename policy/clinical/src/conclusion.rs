@@ -16,6 +16,29 @@ const DISCLAIMERS: &str =
 const OTHER_HEADINGS: &str = "影像所见|检查所见|超声所见|所见|影像表现|影像学表现|影像描述|检查方法|临床诊断|病史|备注|\
                               报告医师|报告医生|审核医师|审核医生|报告日期|报告时间|findings|finding|technique|history";
 
+/// The labels of an HL7 message's observation of the patient's age, and the characters of its value and unit.
+const AGE_LABELS: &str = "年龄|患者年龄|病人年龄|age|patientage|age-reported";
+const AGE_CHARS: &str = "0123456789.<岁周年个月天日小时分钟新生儿 adhikmnorswy";
+
+/// Leaves out an age that a message's report has as a paragraph of two lines. Its label does not end the conclusion,
+/// because the next observation may have no label, and a conclusion on bone age states the age itself.
+fn without_age(report: &str) -> String {
+    let is_label = |line: &str| after_heading(line.trim(), AGE_LABELS) == Some("");
+    let is_value = |line: &str| line.trim().to_lowercase().chars().all(|letter| AGE_CHARS.contains(letter));
+    let mut kept: Vec<&str> = Vec::new();
+    for line in report.split_inclusive('\n') {
+        kept.push(line);
+        if let &[.., blank, label, value] = kept.as_slice()
+            && blank.trim().is_empty()
+            && is_label(label)
+            && is_value(value)
+        {
+            kept.truncate(kept.len() - 3);
+        }
+    }
+    kept.concat()
+}
+
 /// What follows the heading, if the sentence starts with one of these.
 fn after_heading<'a>(sentence: &'a str, headings: &str) -> Option<&'a str> {
     let (head, rest) = sentence.split_once([':', '：', '】', ']']).unwrap_or((sentence, ""));
@@ -33,7 +56,8 @@ fn is_disclaimer(sentence: &str) -> bool {
 /// A report of one line without headings is its own.
 pub fn conclusion(report: &str) -> Option<String> {
     let (mut found, mut is_inside) = (String::new(), !report.trim().contains([':', '：', '\n']));
-    let report = with_bars(report);
+    let report = without_age(report);
+    let report = with_bars(&report);
     let lines = report.split_inclusive('\n');
     let sentences = lines.flat_map(|line| line.split_inclusive(if line.starts_with(BAR) { '\n' } else { '。' }));
     for sentence in sentences.filter(|it| !is_disclaimer(it)) {
@@ -79,6 +103,10 @@ mod tests {
             ("结论：\n左侧\t右侧\n\t结石\n报告医师：王", Some("│ 左侧 │ 右侧 │\n│      │ 结石 │")),
             ("结论：\t左\t右\n结石\t\t有", Some("│ 结论： │ 左 │ 右 │\n│ 结石   │    │ 有 │")),
             ("项目\t左\t右\n结石\t\t有\n结论：\t右肾结石。", Some("右肾结石。")),
+            ("诊断意见:\n未见异常。\n\n年龄:\n5", Some("未见异常。")),
+            ("诊断意见:\n1. 肺炎。\n\nAge:\n3 d\n2. 气胸。", Some("1. 肺炎。\n2. 气胸。")),
+            ("诊断意见:\n年龄：5岁\n骨龄：7岁", Some("年龄：5岁\n骨龄：7岁")),
+            ("诊断意见:\n骨龄7岁。\n\n年龄:\n5岁，骨龄提前", Some("骨龄7岁。\n年龄:\n5岁，骨龄提前")),
             ("", None),
             (long.as_str(), None),
         ] {
