@@ -127,9 +127,7 @@ impl Orders {
         let identities = &self.input.identities;
         let aliases = self.subject_aliases(subject)?;
         let mut orders = self.book.of_patient(&aliases);
-        orders.retain(|order| {
-            order.details.numbers().any(|number| !number.is_empty() && subject.numbers().contains(number))
-        });
+        orders.retain(|order| order.details.numbers().any(|number| subject.numbers().contains(number)));
         let is_meant = |study: &StudyRecord| {
             subject.numbers().iter().any(|number| has_accession(study, number))
                 || orders.iter().any(|order| has_accession(study, &order.details.accession))
