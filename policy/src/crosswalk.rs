@@ -437,6 +437,11 @@ fn unknown(issuer: &Issuer, study: &Uid) -> Identifier {
     Identifier::hospital(issuer.clone(), &number).unwrap_or_else(|error| unreachable!("prefix and UID fit: {error}"))
 }
 
+/// The UID of the one study that an identifier was made for, if it is such an identifier.
+pub fn sole_study(identifier: &Identifier) -> Option<&str> {
+    identifier.reveal().strip_prefix(UNKNOWN_PREFIX)
+}
+
 #[cfg(test)]
 #[path = "crosswalk_tests.rs"]
 mod tests;

@@ -33,6 +33,7 @@ pub use crate::features::harvest::issuers::{
     IssuerEffect, IssuerState, IssuerStatus, SourceIssuer, decide_issuer, issuer_warnings, preview_issuer,
     source_issuers,
 };
+pub use crate::features::history::held::{HeldForReview, held_notice, held_studies, is_held_notice};
 pub use crate::features::history::watch::has_new_own_study;
 use crate::features::identity::PatientRecord;
 pub use crate::features::identity::newborn_review::{HeldNumber, NameConfirmation, NameOutcome, NewbornCase};

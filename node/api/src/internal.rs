@@ -15,8 +15,8 @@ pub use crate::report_advice::{AdviceCheck, AdviceChoice, AdviceReview, ReportAd
 pub use crate::responsible_doctors::{FindingOpening, ResponsibleDoctor, ResponsibleDoctorApi, UnopenedFinding};
 pub use crate::restorable::{Restorable, RestorableApi, restorable};
 pub use crate::rows::{
-    CaseListView, DirectFindingListView, GistRisk, HistoryView, LostReportTask, PatientFindingsQuery, RecentResult,
-    ReferralRow, RowApi, RowFindings, TodaysPatientsView, WaitingCasesView,
+    CaseListView, DirectFindingListView, GistRisk, HeldStudyRow, HistoryView, LostReportTask, PatientFindingsQuery,
+    RecentResult, ReferralRow, RowApi, RowFindings, TodaysPatientsView, WaitingCasesView,
 };
 pub use crate::rule_proposals::{ProposedRule, ProposedRules, RuleProposalApi};
 pub use crate::screening_forms::{

@@ -111,6 +111,17 @@ pub struct HistoryView {
     pub history: HistoryDone,
     /// The UIDs of the studies here whose report a restore has lost, whatever their `assessment` says.
     pub lost_reports: Vec<String>,
+    /// This hospital's studies with the patient's ID that are not listed, because they may be a child's. Newest first.
+    pub held_studies: Vec<HeldStudyRow>,
+}
+
+/// A study that awaits the identity review.
+#[derive(Serialize, ToSchema)]
+pub struct HeldStudyRow {
+    /// The identifier whose history lists it.
+    pub patient: String,
+    pub study_date: String,
+    pub modalities: Vec<String>,
 }
 
 #[derive(Serialize, ToSchema)]

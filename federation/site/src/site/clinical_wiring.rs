@@ -97,6 +97,7 @@ impl RecognitionServices {
         });
         let checks = Arc::new(OrderChecks {
             is_abandoned: Arc::new(|| false),
+            classifier: base.classifier.clone(),
             consents: disclosure.validity.consents.clone(),
             policy: base.policy.clone(),
             completeness: base.completeness.clone(),

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use tessera_clinical::Day;
-use tessera_policy::IdentifierKind;
 use tessera_policy::internal::Age;
+use tessera_policy::{Identifier, IdentifierKind, VisibilityClass};
 
 use super::harness::{A, B, World, identifier, image_of, ok, patient, ready};
 use crate::catalogue::{self, Description};
@@ -12,6 +12,8 @@ use crate::features::identity::newborn_review::{NameConfirmation, NameOutcome};
 use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
 use crate::features::orders::ReportSubject;
 use crate::features::patients::child_ages::{AgeOutcome, StatedAge};
+use crate::features::recognition::CheckState;
+use crate::internal::{held_studies, is_held_notice, lines_about_sites};
 
 const MOTHER: &str = "resident:000000198001010021";
 const CHILD: &str = "resident:000000202506010026";
@@ -222,6 +224,54 @@ fn under_the_mothers_own_id_a_person_decides_on_the_studies_since_the_birth() {
     // Another message is refused again, but the decided studies stay hers.
     assert_eq!(report_age(&world, stated("0", "", 2)), REFUSED);
     assert!(under_review(&world).is_empty());
+}
+
+/// The studies that a site's doctor reaches from the notice in a patient's history.
+fn reached_from_notice(world: &World, at: usize, typed: &Identifier) -> Vec<String> {
+    let mut uids = Vec::new();
+    for held in held_studies(&world[at].history, &world[at].caller(), typed).expect("a working disk") {
+        let entries = world[at].history_of(&held.filed_under, "li.wei").studies;
+        let shown = entries.iter().filter_map(|entry| entry.study.as_ref());
+        uids.extend(shown.map(|study| study.study_uid.as_str().to_owned()));
+    }
+    uids
+}
+
+fn order_check_tells_of_held_study(world: &World, at: usize) -> bool {
+    let checks = &world[at].recognition.checks;
+    let caller = world[at].caller();
+    let part = ok(checks.check_parts(&caller, MOTHER, "CT-HEAD")).remove(0);
+    let is_told = lines_about_sites(checks, &caller, &part).expect("a working disk").iter().any(is_held_notice);
+    assert!(!is_told || part.state() == CheckState::Unknown);
+    is_told
+}
+
+#[test]
+fn only_the_own_hospital_is_told_of_a_held_study_and_reaches_it() {
+    for has_earlier_study in [true, false] {
+        let world = World::new();
+        link_to_mother(&world);
+        if has_earlier_study {
+            store_as_mother(&world, BEFORE_BIRTH, "20260331");
+        }
+        store_as_mother(&world, AFTER_BIRTH, "20260520");
+        mothers_history(&world);
+        assert!(!order_check_tells_of_held_study(&world, A));
+
+        // It is refused while the patient ID stays hers.
+        _ = report_age(&world, stated("3天", "20260520", 1));
+        assert!(!mothers_history(&world).contains(&AFTER_BIRTH.to_owned()));
+        assert_eq!(reached_from_notice(&world, A, &identifier(MOTHER)), [AFTER_BIRTH]);
+        // A patient ID that no study keeps hers lists the study itself.
+        assert_eq!(reached_from_notice(&world, A, &patient(1)).len(), usize::from(has_earlier_study));
+        assert!(order_check_tells_of_held_study(&world, A));
+        assert!(reached_from_notice(&world, B, &identifier(MOTHER)).is_empty());
+        assert!(!order_check_tells_of_held_study(&world, B));
+
+        world.conceal(AFTER_BIRTH, VisibilityClass::Hidden);
+        assert_eq!(reached_from_notice(&world, A, &identifier(MOTHER)), [AFTER_BIRTH]);
+        assert!(!order_check_tells_of_held_study(&world, A));
+    }
 }
 
 #[derive(Clone, Copy, Debug)]

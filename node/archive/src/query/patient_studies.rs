@@ -11,6 +11,7 @@ use tessera_api::sensitivity::Visibility;
 use tessera_policy::IdentifierKind;
 use tessera_site::catalogue::copies::{CopyRecord, OfPatient, Shown};
 use tessera_site::catalogue::{self, Description, LocalPatient, StudyRecord};
+use tessera_site::internal::is_held_notice;
 
 use super::attributes::{ISSUER_OF_PATIENT_ID, Level, PATIENT_ID, STUDY_DATE, STUDY_INSTANCE_UID, TagNumber};
 use super::cancellation::{self, Cancellation};
@@ -121,6 +122,12 @@ async fn look_up(access: &Access, query: &Query, patient: String, user: &str) ->
     if query.omits_concealed || clinician.is_some() {
         // A hidden study is listed only because of its copy, and has no ledger record to give it a visibility.
         history.studies.retain(|study| study.visibility == Visibility::Open && (study.certified || !study.copy_here));
+    }
+    // C-FIND has no warnings: it would report this as a failure, after which some devices discard every match.
+    if query.omits_concealed
+        && let Some(held) = history.coded_missing.iter().find(|line| is_held_notice(line))
+    {
+        history.missing.retain(|text| text != held.as_str());
     }
     Ok(history)
 }

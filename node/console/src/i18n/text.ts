@@ -194,6 +194,9 @@ export const TEXT = {
     '本院检查已列出，外院检查可能未显示，请稍后重新查询。',
   ],
   missing: ['This list may be incomplete', '检查记录可能不完整'],
+  openHeldStudy: ['Show this study', '查看该检查'],
+  heldStudiesElsewhere: ['To open one, sign in to the console and search for this patient.', '如需查看，请登录本系统后查询该患者。'],
+  heldStudiesHelp: ['Check whose study it is before you use it, and ask the registration desk to decide.', '使用前请核实是否为患者本人的检查，并请登记处尽快核对。'],
   hints: ['Suggestions', '查询建议'],
   namesDisagree: [
     'The names on these studies differ. Some may belong to another person: check before use, and tell the registration desk.',

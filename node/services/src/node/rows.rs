@@ -43,8 +43,9 @@ impl RowApi for Context {
     }
 
     async fn history(&self, body: HistoryRequest) -> Result<HistoryView> {
+        let patient = body.patient.clone();
         let history = PatientApi::history(self, body).await?;
         let operations = self.operations.clone();
-        spawn_blocking(move || operations.history_view(history)).await?
+        spawn_blocking(move || operations.history_view(history, &patient)).await?
     }
 }

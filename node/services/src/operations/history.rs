@@ -6,6 +6,7 @@ use tessera_api::Result;
 use tessera_api::history::{
     HistoryApi, HistoryCall, HistoryDone, HistoryStudy, IncompleteCopy, LookupShown, LookupsCall, LookupsDone,
 };
+use tessera_api::internal::HeldStudyRow;
 use tessera_api::recognition::StudyAssessment;
 use tessera_base::time::rfc3339;
 use tessera_consensus::{SiteId, UnixMillis};
@@ -17,7 +18,7 @@ use tessera_site::features::history::{
     ChainCheck, Gap, HistoryEntry, IDENTIFIERS_MAX, Lookup, Occasion, PatientHistory,
 };
 use tessera_site::features::identity::{Hint, IdentityError};
-use tessera_site::internal::{Enquiry, doubt_lines, made_elsewhere};
+use tessera_site::internal::{Enquiry, doubt_lines, held_notice, held_studies, is_held_notice, made_elsewhere};
 use tessera_site::text::{Coded, English, Message};
 use tessera_site::{SiteError, message};
 
@@ -134,7 +135,37 @@ impl Operations {
             .stamped(&self.caller_named(&call.user), &self.patient(&call.id))
             .await
             .map_err(|error| self.failed(error))?;
-        Ok(HistoryDone { stamp: Some(stamp), ..self.history_shown(history, incomplete, doubts)? })
+        let held = self.held_line(&history.patient, doubts)?;
+        let mut shown = self.history_shown(history, incomplete, doubts)?;
+        if let Some(line) = held {
+            shown.missing.insert(0, line.as_str().to_owned());
+            shown.coded_missing.insert(0, line);
+        }
+        Ok(HistoryDone { stamp: Some(stamp), ..shown })
+    }
+
+    /// The line about held studies. Only the patient's page counts a concealed one, because a gateway may omit those.
+    fn held_line(&self, patient: &Identifier, doubts: Doubts) -> Result<Option<Message>> {
+        let mut held = self.answer(held_studies(&self.site.history, &self.caller(), patient))?;
+        if matches!(doubts, Doubts::All) {
+            held.retain(|study| !study.is_concealed);
+        }
+        Ok(held_notice(held.len()))
+    }
+
+    /// The studies that a history's line about held studies counts. It may block.
+    pub(super) fn held_shown(&self, history: &HistoryDone, typed: &str) -> Result<Vec<HeldStudyRow>> {
+        if !history.coded_missing.iter().any(is_held_notice) {
+            return Ok(Vec::new());
+        }
+        let patient = self.answer(self.site.identity.input.parse(&self.patient(typed)))?;
+        let held = self.answer(held_studies(&self.site.history, &self.caller(), &patient))?;
+        let rows = held.into_iter().map(|study| HeldStudyRow {
+            patient: study.filed_under.reveal_command_form(),
+            study_date: study.study_date,
+            modalities: study.modalities,
+        });
+        Ok(rows.collect())
     }
 
     /// The patients whom a typed ID can mean: several if it exists under several issuers, and none if it is no ID.

@@ -11,11 +11,12 @@ use tessera_site::features::consultation::Case;
 use super::Operations;
 
 impl Operations {
-    pub(crate) fn history_view(&self, history: HistoryDone) -> Result<HistoryView> {
+    pub(crate) fn history_view(&self, history: HistoryDone, patient: &str) -> Result<HistoryView> {
         let own = history.studies.iter().filter(|study| study.here && !study.collides);
         let uids = own.map(|study| study.study_uid.clone()).collect();
         let lost_reports = self.answer(self.lost_reports.among_studies(&uids))?;
-        Ok(HistoryView { history, lost_reports })
+        let held_studies = self.held_shown(&history, patient)?;
+        Ok(HistoryView { history, lost_reports, held_studies })
     }
 
     pub(super) fn cases_with_lost_report(&self, listed: &[Arc<Case>]) -> Result<Vec<String>> {

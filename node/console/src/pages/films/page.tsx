@@ -10,6 +10,7 @@ import { newSearch, type Search, SearchBox } from '../../components/search_box';
 import { DataTable } from '../../components/table';
 import { formatDate, formatModalities, formatName } from '../../format';
 import { useText } from '../../i18n';
+import { HeldStudies } from '../patients/held';
 import { isId, NameMatches, PatientChoices } from '../patients/search';
 import { Credentials } from './credentials';
 import { FilmDialog } from './film_dialog';
@@ -64,10 +65,11 @@ function OwnStudies({ search, onPick }: PatientProps): ReactNode {
   if (isAmbiguousPatient(query.error)) return <PatientChoices search={search} onPick={onPick} />;
   return (
     <Loaded query={query}>
-      {({ studies }) => (
+      {history => (
         <>
+          <HeldStudies history={history} onOpen={onPick} />
           <DataTable
-            rows={studies.filter(study => study.here).sort((one, other) => other.study_date.localeCompare(one.study_date))}
+            rows={history.studies.filter(study => study.here).sort((one, other) => other.study_date.localeCompare(one.study_date))}
             keyOf={row => row.record}
             columns={[
               ['patientName', nameOf],

@@ -16,8 +16,10 @@ import { OrderCheck } from '../recognition/order_check';
 import { type Orders, useOrders } from '../recognition/orders';
 import { PatientAlerts, PatientSheets } from '../screening/panels';
 import { type Care, CareContext, useCare } from './care';
+import { useOpenPatient } from './current';
 import { EncounterStatement, OpenEncounter } from './encounter';
 import { PatientFindings } from './findings';
+import { HeldStudies } from './held';
 import { MovedStudies, useHistoryChanges, useMovedStudies } from './moved';
 import './page.css';
 import { PatientBanner } from './person';
@@ -47,6 +49,8 @@ interface Props {
   isLaunch?: boolean;
   /** Replaces the page if several patients have the ID. */
   choices?: ReactNode;
+  /** Shows another identifier's page in place of this one. Without it, the console goes to the patient search. */
+  onPick?: (patient: string) => void;
 }
 
 /** Nothing of one patient's page is kept for the next. */
@@ -125,6 +129,7 @@ function useShownStudy(history: History | undefined, { prompts, answers, isLoadi
 function Workbench(props: Props & { query: UseQueryResult<History>; moved: Study[]; isRevised: boolean; isPartlyWatched: boolean; onEncounterClosed: () => unknown }) {
   const { patient, orders: given = [], prompts: linked = [], query, onEncounterClosed } = props;
   const { may } = useAbilities();
+  const openPatient = useOpenPatient();
   const history = query.data;
   // The preview stays on a study that has moved, to show its warning.
   const { studies } = useCare();
@@ -151,6 +156,7 @@ function Workbench(props: Props & { query: UseQueryResult<History>; moved: Study
       <div className={hasOrders ? 'workbench with-orders' : 'workbench'}>
         <div className="stack tight notices">
           {history && <Warnings history={history} isIdentityTold={!!history.person && statements.some(({ person }) => person.differs)} />}
+          {history && <HeldStudies history={history} onOpen={props.isLaunch ? undefined : props.onPick ?? openPatient} />}
           {history && <PatientFindings patient={patient} />}
           <PatientAlerts patient={patient} />
         </div>

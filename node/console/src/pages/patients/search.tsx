@@ -42,7 +42,7 @@ export function Patients() {
         {mayBreakGlass && <Button size="large" onClick={() => breakGlass(entered.current)}>{t('breakGlass')}</Button>}
       </div>
       {search && (isId(search.text)
-        ? <PatientPage key={search.id} patient={search.text} choices={<PatientChoices search={search} onPick={pick} />} />
+        ? <PatientPage key={search.id} patient={search.text} onPick={pick} choices={<PatientChoices search={search} onPick={pick} />} />
         : <NameMatches search={search} onPick={pick} />)}
       {!(search && isId(search.text)) && <p className="muted">{t('searchHelp')}</p>}
       {!search && may('decisions') && <TodaysPatients onPick={pick} />}

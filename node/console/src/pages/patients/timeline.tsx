@@ -47,7 +47,7 @@ export function Timeline({ history, previewed }: { history: Schema['HistoryView'
   return (
     <>
       {!!arriving.length && <Notice type="info" title={t('studiesArriving')} lines={arriving} />}
-      {!studies.length ? !arriving.length && <NoStudies isKnownHere={!!history.person?.name} /> : (
+      {!studies.length ? !arriving.length && !history.held_studies.length && <NoStudies isKnownHere={!!history.person?.name} /> : (
         <Card>
           <div className="stack">
             <div className="row spread">

@@ -4,6 +4,7 @@ import { DoubtWarning } from '../../components/doubts';
 import { Notice } from '../../components/feedback';
 import { formatTime } from '../../format';
 import { useText } from '../../i18n';
+import { isHeldNotice } from './held';
 
 type History = Schema['History'];
 type Line = Schema['Message'];
@@ -29,7 +30,7 @@ export function isTold(history: History | undefined, line: Line): boolean {
 /** With `isIdentityTold`, the banner has said that a study may be another person's. */
 export function Warnings({ history, isIdentityTold }: { history: History; isIdentityTold: boolean }) {
   const { t } = useText();
-  const missing = history.coded_missing?.filter(line => !isBeingRegistered(line));
+  const missing = history.coded_missing?.filter(line => !isBeingRegistered(line) && !isHeldNotice(line));
   return (
     <>
       {history.names_disagree && !isIdentityTold && <Notice type="error" title={t('namesDisagree')} />}

@@ -244,7 +244,7 @@ impl Persons {
 
     fn has_studies_here(&self, caller: &Caller, identifier: &Identifier) -> Result<bool> {
         let known = [vec![identifier.clone()], self.links.linked_here(identifier)?].concat();
-        Ok(self.identities.studies_under(&known)?.iter().any(|study| caller.may_see(&study.site)))
+        Ok(self.identities.studies_in_history(&known)?.iter().any(|study| caller.may_see(&study.site)))
     }
 
     /// Neither a request nor an encounter states its urgency, so anybody who is being treated counts.

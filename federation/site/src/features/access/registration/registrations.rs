@@ -235,7 +235,7 @@ impl Registrations {
         Ok(())
     }
 
-    fn is_removed_here(&self, study: &str) -> Result<bool> {
+    pub(crate) fn is_removed_here(&self, study: &str) -> Result<bool> {
         Ok(self.has_erasure_decision(study)?
             || declared::is_deleted(self.catalogue.view(), study)?
             || catalogue::removal::is_emptied(self.catalogue.view(), study)?)

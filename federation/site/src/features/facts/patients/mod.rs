@@ -11,6 +11,7 @@ pub(crate) mod child_ages;
 mod conflicts;
 mod details;
 mod error;
+mod held;
 mod input;
 mod issuers;
 mod links;

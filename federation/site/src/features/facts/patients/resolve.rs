@@ -77,16 +77,20 @@ impl Identities {
     /// name or by any age, therefore gets an identifier of its own, like one without a patient ID.
     pub fn resolve(&self, study: &StudyRecord) -> Result<Resolution> {
         let mut resolution = self.links_of(study)?;
-        let may_be_childs = may_be_borrowed(&resolution)
-            && (resolution.stopped.contains(&UnlinkedReason::Newborn)
-                || catalogue::infants::is_marked(self.catalogue.view(), &study.description.study)?);
-        if may_be_childs && self.stays_parents(&resolution.local, &study.description)? {
+        if self.suggests_child(study, &resolution)? && self.stays_parents(&resolution.local, &study.description)? {
             let uid = Uid::parse(&study.description.study)?;
             let nobody = Demographics::default();
             let alone = Crosswalk::default().resolve(resolution.local.issuer(), "", &uid, &nobody, None);
             resolution.local = alone.local;
         }
         Ok(resolution)
+    }
+
+    /// Whether a study has lost its links because it may be a child's.
+    pub(super) fn suggests_child(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
+        Ok(may_be_borrowed(resolution)
+            && (resolution.stopped.contains(&UnlinkedReason::Newborn)
+                || catalogue::infants::is_marked(self.catalogue.view(), &study.description.study)?))
     }
 
     /// Whether a study of this patient ID, or of one that was merged into it, links it to a possible parent.

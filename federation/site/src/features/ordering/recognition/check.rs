@@ -23,9 +23,11 @@ use super::raising::NewPrompt;
 use super::{NewestStudy, OrderedItem, PriorStudy, Prompt, PromptBook, RecognitionError};
 use crate::clock::Clock;
 use crate::features::assessment::{Mappings, Standards};
+use crate::features::classification::Classifier;
 use crate::features::completeness::{Completeness, IncompleteSite};
 use crate::features::consent::ConsentRecords;
 use crate::features::doubts::{Enquiry, doubt_lines};
+use crate::features::history::held::{held_at, held_notice};
 use crate::features::history::{Gap, Person, Persons};
 use crate::features::identity::PatientInput;
 use crate::features::persons::Awaited;
@@ -128,10 +130,10 @@ impl CheckedPart {
         Self { text, check, withdrawn: Vec::new(), newest: NewestStudy::default(), backlogs: Backlogs::default() }
     }
 
-    /// [`OrderCheck::state`], but unknown if a recognisable study may be in a site's backlog.
+    /// [`OrderCheck::state`], but unknown if a recognisable study may be in a site's backlog, or held for review.
     pub fn state(&self) -> CheckState {
         match self.check.state() {
-            CheckState::None if !self.backlogs.relevant.is_empty() => CheckState::Unknown,
+            CheckState::None if !self.backlogs.relevant.is_empty() || self.backlogs.held > 0 => CheckState::Unknown,
             state => state,
         }
     }
@@ -148,10 +150,13 @@ pub struct Backlogs {
     pub(crate) awaited: Awaited,
     /// The sites with a study of the patient that the asker may know of.
     holders: Vec<SiteId>,
+    /// The asker's own studies that the check omits, because they may be a child's. A concealed one does not count.
+    held: usize,
 }
 
 #[derive(Clone)]
 pub struct OrderChecks {
+    pub(crate) classifier: Arc<Classifier>,
     pub(crate) completeness: Arc<Completeness>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) standards: Arc<Standards>,
@@ -198,9 +203,11 @@ pub fn lines_about_sites(checks: &OrderChecks, caller: &Caller, part: &CheckedPa
     let enquiry = Enquiry {
         asker: &caller.site,
         holders: part.backlogs.holders.iter().collect(),
-        has_other_doubt: part.check.state() == CheckState::Unknown,
+        has_other_doubt: part.check.state() == CheckState::Unknown || part.backlogs.held > 0,
     };
-    doubt_lines(&checks.completeness, &part.backlogs.relevant, &enquiry)
+    let mut lines = Vec::from_iter(held_notice(part.backlogs.held));
+    lines.extend(doubt_lines(&checks.completeness, &part.backlogs.relevant, &enquiry)?);
+    Ok(lines)
 }
 
 /// The sites with a study of the patient that the asker may know of.
@@ -376,17 +383,19 @@ impl OrderChecks {
                 let view = this.view_from(&site, &person)?;
                 let codes = Vec::from_iter(items.iter().map(|item| item.code.clone()));
                 let newest = this.newest(&site, &view, &person, &codes)?;
+                let held = this.count_held(&site, &person)?;
                 let describe = |found: &FoundStudy, shown: &StudyShown| this.prior_study(found, shown);
                 let site = OrderingSite::now(&this.policy, &site)?;
                 let today = this.standards.today()?;
                 let judge = |items: &[Item]| this.judge((&site, today), items, &view, &person, &mapped_to, describe);
                 let judged = Judged::of(&meaning, judge);
-                judged.map(|judged| (person, view, judged, newest))
+                judged.map(|judged| (person, view, judged, newest, held))
             };
             self.runtime.offload(judge).await
         };
         let gap = match self.runtime.timeout(wait, look_up).await {
-            Some(Ok((person, view, Judged { candidates, needs_choice }, newest))) => {
+            Some(Ok((person, view, Judged { candidates, needs_choice }, newest, held))) => {
+                part.backlogs.held = held;
                 part.backlogs.holders = known_holders(&view, &person);
                 (part.withdrawn, part.newest) = (self.with_withdrawn_report(&person, &candidates)?, newest);
                 (check.gaps, check.candidates) = (self.gaps(&view, &person)?, candidates);
@@ -419,6 +428,11 @@ impl OrderChecks {
         Ok(())
     }
 
+    fn count_held(&self, site: &SiteId, person: &Person) -> Result<usize> {
+        let held = held_at(&self.persons, &self.classifier, site, &person.identifiers)?;
+        Ok(held.iter().filter(|study| !study.is_concealed).count())
+    }
+
     pub(super) fn view_from(&self, site: &SiteId, person: &Person) -> Result<SiteView> {
         self.consents.view_from(site, person, self.clock.now())
     }
@@ -427,7 +441,7 @@ impl OrderChecks {
         let days = ordered.iter().map(|it| i32::from(it.validity_days)).max().unwrap_or(0);
         let (all, oldest) = (self.completeness.incomplete_sites()?, self.standards.today()?.plus(-days));
         let relevant = all.iter().filter(|it| days > 0 && it.complete_from > Some(oldest)).cloned().collect();
-        Ok(Backlogs { all, relevant, awaited: Awaited::from_now(&self.ledger), holders: Vec::new() })
+        Ok(Backlogs { all, relevant, awaited: Awaited::from_now(&self.ledger), holders: Vec::new(), held: 0 })
     }
 
     /// A study as the ledger shows it, before it is judged for an order.
