@@ -16,7 +16,7 @@ pub use crate::features::consultation::findings::opening::{
 };
 pub use crate::features::consultation::gists::{RowGist, StudyGist};
 use crate::features::consultation::referrals::wire::Referral;
-pub use crate::features::consultation::study_findings::StudyFinding;
+pub use crate::features::consultation::study_findings::{StudyFinding, WITHDRAWN_SINCE};
 use crate::features::consultation::wire::{Entry, Text};
 use crate::features::consultation::{Case, IssuedReport};
 pub use crate::features::doubts::{Enquiry, doubt_lines, is_footnote, is_only_remote_doubt};

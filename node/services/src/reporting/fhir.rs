@@ -3,6 +3,7 @@
 use data_encoding::BASE64;
 use serde_json::{Value, json};
 use tessera_dicom::identifiers::Uid;
+use tessera_site::internal::WITHDRAWN_SINCE;
 use time::format_description::well_known::Rfc3339;
 
 use super::{Issued, Signer, Status, iso_date, plain};
@@ -49,7 +50,7 @@ impl Issued {
             "performer": hospitals.iter().map(reference).collect::<Value>(),
             "resultsInterpreter": people.iter().map(reference).collect::<Value>(),
             "imagingStudy": [study],
-            "conclusion": self.impression,
+            "conclusion": self.conclusion(),
             "presentedForm": [{
                 "contentType": "text/plain; charset=utf-8",
                 "language": "zh-CN",
@@ -58,6 +59,14 @@ impl Issued {
             }],
         });
         pruned(resource).unwrap_or_default()
+    }
+
+    /// No status says that a critical finding was withdrawn, and many receivers show nothing but the conclusion.
+    fn conclusion(&self) -> String {
+        if self.has_withdrawn_finding() {
+            return format!("{WITHDRAWN_SINCE}\n{}", self.impression);
+        }
+        self.impression.clone()
     }
 
     fn patient(&self, hospital: Option<&Value>) -> Value {

@@ -23,6 +23,7 @@ use tessera_dicom::charset::name_groups;
 use tessera_dicom::correction::age_at;
 use tessera_dicom::facts::DicomDate;
 use tessera_dicom::report::Signed;
+use tessera_site::internal::WITHDRAWN_SINCE;
 
 const TITLE: &str = "远程影像会诊报告";
 const CRITICAL: &str = "危急值记录";
@@ -149,12 +150,23 @@ impl Issued {
         }
     }
 
+    /// Whether a critical finding was withdrawn after signing. The struct is released, so this has no field of its own.
+    fn has_withdrawn_finding(&self) -> bool {
+        self.critical.iter().any(|(line, _)| line == WITHDRAWN_SINCE)
+    }
+
     /// The notices that apply, the gravest first.
     fn notices(&self) -> Vec<Notice> {
         let all = [
             (self.is_moved, "wrong-patient", "报告已作废", "该检查不属于此患者，请勿作为诊疗依据。"),
             (self.is_withdrawn, "withdrawn", "报告已撤回", "本报告已撤回，请勿作为诊疗依据。"),
             (self.is_in_doubt, "identity-in-doubt", "患者身份待核实", "图像可能不属于该患者，使用前请核对。"),
+            (
+                self.has_withdrawn_finding(),
+                "finding-withdrawn",
+                "危急值已撤回",
+                "本报告签发后，该检查有危急值已撤回或经复核否定，请向检查医院核实。",
+            ),
             (self.is_superseded, "superseded", "已被取代", "本报告已有新版本，请勿作为诊疗依据。"),
             (
                 self.is_study_changed,

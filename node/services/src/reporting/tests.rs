@@ -140,13 +140,16 @@ fn the_page_and_the_resource_carry_the_notices() {
         (Issued { is_in_doubt: true, ..ordinary() }, "final", &["身份待核实"]),
         (Issued { is_withdrawn: true, ..ordinary() }, "entered-in-error", &["报告已撤回"]),
         (Issued { is_study_changed: true, ..ordinary() }, "final", &["检查已变更"]),
+        (Issued { critical: vec![(WITHDRAWN_SINCE.into(), 0)], ..ordinary() }, "final", &["危急值已撤回"]),
     ] {
         let (page, resource) = (report.page(), report.fhir());
         let data = resource["presentedForm"][0]["data"].as_str().expect("data");
         let text = String::from_utf8(data_encoding::BASE64.decode(data.as_bytes()).expect("Base64")).expect("UTF-8");
         assert_eq!(resource["status"], status);
+        let conclusion = resource["conclusion"].as_str().expect("a conclusion");
+        assert_eq!(conclusion.starts_with("【危急值已撤回】"), expected.contains(&"危急值已撤回"));
         assert_eq!(report.signed(None).title.contains("身份待核实"), report.is_in_doubt);
-        for mark in ["身份待核实", "报告已撤回", "初步报告", "更正报告", "已被取代", "检查已变更"]
+        for mark in ["身份待核实", "报告已撤回", "初步报告", "更正报告", "已被取代", "检查已变更", "危急值已撤回"]
         {
             let shown = [&page, &text, &resource["meta"].to_string()].map(|output| output.contains(mark));
             assert_eq!(shown, [expected.contains(&mark); 3], "{status}: {mark}");

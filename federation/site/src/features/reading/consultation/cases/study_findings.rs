@@ -9,7 +9,7 @@ use crate::features::consultation::{Case, Critical, IssuedReport};
 use crate::{Caller, Result};
 
 /// Stands in a report for a finding that was withdrawn after signing, which the report's text may still rely on.
-const WITHDRAWN_SINCE: &str = "【危急值已撤回】本报告签发后，该检查有危急值已撤回或经复核否定，请向检查医院核实。";
+pub const WITHDRAWN_SINCE: &str = "【危急值已撤回】本报告签发后，该检查有危急值已撤回或经复核否定，请向检查医院核实。";
 
 pub struct StudyFinding {
     /// Empty for a finding that the list lacks.
