@@ -77,6 +77,10 @@ function Version({ of, report }: { of: Case; report: Report }) {
   const { t } = useText();
   const nameOf = usePersonName();
   const findingLine = useFindingLine();
+  const isRequester = useSession().session.user.site === summary.requester.site;
+  // A file cannot warn of a withdrawn finding, so the node withholds that version's and the earlier ones.
+  const isWithheld = of.reports.some(other => (other.version ?? 0) >= (report.version ?? 0) && hasWithdrawnFinding(of, other.version));
+  const hasDicom = !!report.filed && isRequester && !study?.withdrawn && !isWithheld;
   const address = (form: string) => caseAddress(summary.id, `reports/${report.version}/${form}`);
   const isEarlier = (finding: { raised: string }) => Date.parse(finding.raised) <= Date.parse(report.time);
   // The case has a notice for each of its own later findings, but none for those from outside.
@@ -107,7 +111,7 @@ function Version({ of, report }: { of: Case; report: Report }) {
             <a href={address('pdf')} download>{t('reportPdf')}</a>
             <a href={address('page')} target="_blank">{t('print')}</a>
             <a href={address('fhir')} download>FHIR</a>
-            {report.filed && <a href={address('dicom')} download>DICOM SR</a>}
+            {hasDicom && <a href={address('dicom')} download>DICOM SR</a>}
           </p>
         )}
       </ReportView>
