@@ -33,7 +33,7 @@ export const RECOGNITION_TERMS = {
     'in-doubt': ['The holding hospital raised a doubt about whose study it is. Look the patient up for its present state.', '影像所在医院曾提示该检查可能属于他人，请重新查询患者，查看最新状态。'],
     unlinked: ["A merge or link of the patient's records was undone. Check that the study is your patient's.", '患者档案的合并或关联已撤销，请核对该检查是否属于您的患者。'],
     revised: ["Images were removed, or the patient's details corrected. Open the study again.", '部分图像已删除或患者信息已更正，请重新调阅。'],
-    'report-withdrawn': ['A report was withdrawn. Do not rely on its conclusion.', '该检查的报告已撤回，请勿再引用其结论。'],
+    'report-withdrawn': ['A report, or a critical finding in it, was withdrawn. Do not rely on its conclusion, and open the study again.', '该检查的报告已撤回，或其中的危急值已撤回。请勿再引用原结论，并请重新调阅。'],
     'report-corrected': ['A report was corrected. Open the study again, and read the new one.', '该检查的报告已更正，请重新调阅，以更正后的报告为准。'],
     unconfirmed: ["The holding hospital's PACS could not confirm it. Check the patient's identity.", '对方医院的 PACS 未能确认该检查，请核对患者身份。'],
   },

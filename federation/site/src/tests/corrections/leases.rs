@@ -12,6 +12,7 @@ use crate::features::audit::{Action, AuditFilter};
 use crate::features::consultation::Step;
 use crate::features::disclosure::RECEIVED_DISCLOSURES;
 use crate::features::film::{AccessKind, IssueFilm, LinkKind};
+use crate::features::recalls::Cause;
 use crate::features::validity::Viewer;
 use crate::internal::{LEASE_MS, LookKind, Opened, Opening, leases, read_accesses, unconfirmed_hospitals};
 use crate::tests::films;
@@ -94,6 +95,26 @@ fn an_opt_out_under_a_new_identifier_is_recalled() {
 }
 
 #[test]
+fn a_withdrawn_finding_recalls_only_the_disclosures_that_lacked_its_warning() {
+    let scene = fetched();
+    let doctor = scene[B].physician();
+    scene.recall();
+    scene.withdraw_finding();
+    scene.recall();
+    assert_eq!(scene.why_closed(B, &doctor, Purpose::Treatment), Some(Closed::ReportWithdrawn));
+    assert_eq!(scene.why_closed_to_device(), Some(Closed::ReportWithdrawn));
+    assert_eq!(scene.notices(&doctor), [Cause::ReportWithdrawn]);
+
+    scene.fetch(&doctor, PERSON).unwrap();
+    scene.recall();
+    assert!(scene.lease_opens(&scene.nurse()), "the second offer had the warning");
+
+    scene.correct_report();
+    scene.recall();
+    assert!(scene.notices(&doctor).contains(&Cause::ReportCorrected));
+}
+
+#[test]
 fn a_refusal_closes_the_copy_to_everybody_and_outlasts_a_restart_and_an_outage() {
     let mut scene = opted_out_under_new_identifier();
     assert!(scene.lease_opens(&scene[B].physician()), "the fetch is a decision for its own user");
@@ -108,7 +129,8 @@ fn a_refusal_closes_the_copy_to_everybody_and_outlasts_a_restart_and_an_outage()
 #[test]
 fn whatever_a_recall_would_close_ends_with_the_lease() {
     type Step = fn(&Scene);
-    let table: [(Step, Closed); 5] = [
+    let table: [(Step, Closed); 6] = [
+        (Scene::withdraw_finding, Closed::ReportWithdrawn),
         (|scene| drop(scene[A].remove_rows(&[ROW])), Closed::Unlinked),
         (Scene::misfile, Closed::InDoubt),
         (|scene| scene.move_away(EXAMINED), Closed::Moved),

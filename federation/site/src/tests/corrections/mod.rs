@@ -35,6 +35,7 @@ use crate::features::disclosure::FetchStudy;
 use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
 use crate::features::recalls::Cause;
 use crate::features::recognition::OrderCheck;
+use crate::features::reports::withdrawn_findings::mark_withdrawn_finding;
 use crate::features::sensitivity::Class;
 use crate::{Caller, Result};
 
@@ -115,6 +116,11 @@ impl Scene {
             ..report()
         });
         self.publish(A);
+    }
+
+    /// The report's critical finding is withdrawn after signing.
+    fn withdraw_finding(&self) {
+        mark_withdrawn_finding(&self[A].base.catalogue, REPORT).unwrap();
     }
 
     fn misfile(&self) {

@@ -22,8 +22,9 @@ fn set_presence(scene: &Scene, presence: Presence) {
 #[test]
 fn a_stamp_is_outdated_by_each_correction_at_both_hospitals() {
     type Correction = fn(&Scene);
-    let table: [(Correction, Closed); 5] = [
+    let table: [(Correction, Closed); 6] = [
         (Scene::correct_report, Closed::ReportCorrected),
+        (Scene::withdraw_finding, Closed::ReportWithdrawn),
         (|scene| scene.move_away(EXAMINED), Closed::Moved),
         (Scene::misfile, Closed::InDoubt),
         (withdraw_report, Closed::ReportWithdrawn),

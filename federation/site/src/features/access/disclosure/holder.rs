@@ -32,7 +32,9 @@ use crate::features::emergencies::Cases;
 use crate::features::provenance::{Ground, Position};
 use crate::features::registration::Registrations;
 use crate::features::reports::algorithm_marks;
-use crate::features::reports::withdrawn_findings::withdrawal_marks;
+use crate::features::reports::withdrawn_findings::{
+    has_unoffered_mark, marked_count, note_offered_marks, withdrawal_marks,
+};
 use crate::features::validity::{CaseAssignments, ReviewAssignments, Validity, Viewer};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
@@ -53,8 +55,16 @@ const HOLDER_RESTORED: &str = "holder-restored: the holder was restored from a b
                                break-glass in an emergency";
 const UNDECIDED: &str = "the holder could not decide now; try again later";
 
-/// The rules that allowed a request, and the study as it was then if the disclosure is to be watched.
-type Allowance = (Grounds, Option<Disclosed>);
+/// What a ruling leaves for its disclosure.
+#[derive(Clone)]
+pub(crate) struct Allowance {
+    /// The rules that allowed the request.
+    grounds: Grounds,
+    /// The study as it was then, if the disclosure is to be watched.
+    then: Option<Disclosed>,
+    /// How many of the offered reports were marked for a withdrawn finding.
+    marked_reports: usize,
+}
 
 pub struct Holder {
     pub(crate) validity: Arc<Validity>,
@@ -188,7 +198,7 @@ impl Holder {
             self.store.submit(batch)?;
         }
         then.iter_mut().for_each(|it| it.is_unconfirmed = self.pacs_checks.is_unconfirmed(request));
-        self.remember(request, (Grounds { basis, versions }, then));
+        self.remember(request, Grounds { basis, versions }, then, &manifest)?;
         let (readings, until) = (self.readings(&manifest)?, until.into_iter().chain(case_ends).min());
         Ok(Ruling::Allow(Box::new(Allowed { manifest, salt, readings, until })))
     }
@@ -269,12 +279,27 @@ impl Holder {
     pub(crate) fn watch(&self, id: DisclosureId, request: &RetrievalRequest) -> Result<Grounds> {
         let found =
             lock(&self.recent_grounds).iter().find(|(of, _)| *of == request.challenge).map(|(_, it)| it.clone());
-        let (grounds, then) = found.ok_or_else(|| SiteError::inconsistent("a disclosure has no decision"))?;
+        let Allowance { grounds, then, marked_reports } =
+            found.ok_or_else(|| SiteError::inconsistent("a disclosure has no decision"))?;
+        note_offered_marks(&self.catalogue, id, marked_reports)?;
         if let Some(then) = then {
             self.watched.add(id, self.now(), request, then)?;
             self.catalogue.touch(request.study.study_uid.as_str());
         }
         Ok(grounds)
+    }
+
+    /// Whether a disclosed report's critical finding was withdrawn since, so that the requester shows it unwarned.
+    pub(crate) fn is_finding_withdrawn_since(&self, id: DisclosureId, study: &StudyRef) -> Result<bool> {
+        let view = self.catalogue.view();
+        // Few studies have a mark, and a manifest can be large.
+        if marked_count(view, study.study_uid.as_str())? == 0 {
+            return Ok(false);
+        }
+        match self.registrations.stored_manifest(study.record, study.revision)? {
+            Some((manifest, _)) => has_unoffered_mark(view, id, &manifest),
+            None => Ok(false),
+        }
     }
 
     fn held(&self, wanted: &StudyRef) -> Result<Option<HeldStudy>> {
@@ -331,13 +356,21 @@ impl Holder {
     }
 
     /// Keeps a session's grounds for its disclosure, which the session asks for next.
-    fn remember(&self, request: &RetrievalRequest, grounds: Allowance) {
+    fn remember(
+        &self,
+        request: &RetrievalRequest,
+        grounds: Grounds,
+        then: Option<Disclosed>,
+        manifest: &Manifest,
+    ) -> Result<()> {
+        let marked_reports = withdrawal_marks(self.catalogue.view(), manifest)?.len();
         let mut recent = lock(&self.recent_grounds);
         recent.retain(|(challenge, _)| *challenge != request.challenge);
         if recent.len() == GROUNDS_REMEMBERED {
             recent.pop_front();
         }
-        recent.push_back((request.challenge, grounds));
+        recent.push_back((request.challenge, Allowance { grounds, then, marked_reports }));
+        Ok(())
     }
 
     /// The character sets that the operator configured for the objects' senders, as runs in the manifest's order.

@@ -16,6 +16,7 @@ use crate::catalogue::copies::{self, Closed, CopyId};
 use crate::catalogue::retired;
 use crate::catalogue::{self, declared, replaced};
 use crate::features::provenance::Ground;
+use crate::features::reports::withdrawn_findings::marked_count;
 use crate::features::validity::{OnScreen, Viewer};
 use crate::{Caller, Result};
 
@@ -25,6 +26,7 @@ struct OwnFacts {
     patient: u64,
     /// `None` while only the PACS has the images, since it may spell them differently.
     demographics: Option<u64>,
+    /// With those whose critical finding was withdrawn.
     withdrawn_reports: usize,
     replaced_reports: usize,
     retired_objects: usize,
@@ -178,10 +180,11 @@ impl WorkingCopies {
         let Some(study) = catalogue::study(view, uid)? else { return Ok(None) };
         let (stated, retired) = (&study.description, retired::of_study(view, uid)?);
         let demographics = self.stamp_hash(uid, &[&stated.patient_name, &stated.sex, &stated.birth_date]);
+        let withdrawn_reports = retired.iter().filter(|object| object.is_withdrawn_report()).count();
         Ok(Some(OwnFacts {
             patient: self.stamp_hash(uid, &study.patient),
             demographics: (!study.is_declared()).then_some(demographics),
-            withdrawn_reports: retired.iter().filter(|it| it.is_withdrawn_report()).count(),
+            withdrawn_reports: withdrawn_reports + marked_count(view, uid)?,
             replaced_reports: replaced::of_study(view, uid)?.len(),
             retired_objects: retired.len(),
             is_in_doubt: self.validity.check(Viewer::Node, &[Ground::Undoubted(uid.to_owned())])?.is_some(),

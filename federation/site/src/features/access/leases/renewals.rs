@@ -130,6 +130,9 @@ impl Renewals {
         {
             return Ok(Decided::refused(cause, Vec::new()));
         }
+        if disclosure.watch.is_none() && self.holder.is_finding_withdrawn_since(look.disclosure, &first.study)? {
+            return Ok(Decided::refused(Cause::ReportWithdrawn, Vec::new()));
+        }
         if self.holder.store.may_lack_restrictions() {
             return Ok(Decided::UNDECIDED);
         }

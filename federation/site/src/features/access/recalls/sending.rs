@@ -34,6 +34,8 @@ const RULE_CHANGE_MS: u64 = 30 * DAY_MS;
 const SWEEP_PAGE: usize = 64;
 /// The last recall of a watch.
 const ENDED: (Cause, u32) = (Cause::Restricted, u32::MAX);
+/// The recall of a report whose critical finding was withdrawn. Release 0.4 would drop a recall with a cause of its own.
+const FINDING_WITHDRAWN: (Cause, u32) = (Cause::ReportWithdrawn, 0);
 
 tables! {
     /// That the disclosures of earlier releases are watched.
@@ -217,6 +219,9 @@ impl Recalls {
             }
             Some(why @ (Closed::Moved | Closed::Withdrawn)) => return Ok(vec![(why.into(), 0)]),
             why => causes.extend(why.map(|why| (why.into(), 0))),
+        }
+        if self.holder.is_finding_withdrawn_since(watch.id, &watch.request.study)? {
+            causes.push(FINDING_WITHDRAWN);
         }
         let replaced = catalogue::replaced::of_study(validity.catalogue.view(), &study.description.study)?;
         let hash = blake3::hash(&encode(&(study, replaced))).into();
