@@ -6,6 +6,7 @@ import { useAbilities } from '../../abilities';
 import { api, call, type Schema } from '../../api/client';
 import { useStudyLabels } from '../../api/study_labels';
 import { TOPICS } from '../../api/topics';
+import { Notice } from '../../components/feedback';
 import { DialogPatient, Field, FormDialog, TextField } from '../../components/form';
 import { ExaminationLine } from '../../components/report';
 import { formatName, formatTime } from '../../format';
@@ -28,7 +29,36 @@ const CORRECTIONS: Record<string, TextKey> = {
   'disagreed': 'directDisagreed', 'withdrawn': 'directWithdrawn', 'moved': 'directMoved', 'study-deleted': 'directDeleted', 'study-returned': 'directReturned',
 };
 
+const isRetraction = ({ kind }: Schema['DirectFindingEvent']) => kind === 'withdrawn' || kind === 'disagreed';
+
 export const hasEvent = (finding: Finding, ...kinds: string[]) => finding.events.some(it => kinds.includes(it.kind));
+
+/** Says that a finding does not stand. Whatever calls for an answer leads with it. */
+export function retractionOf(finding: Finding): TextKey | undefined {
+  if (hasEvent(finding, 'withdrawn')) return 'retractionWithdrawn';
+  return hasEvent(finding, 'disagreed') ? 'retractionDisputed' : undefined;
+}
+
+function useEventText() {
+  const { t } = useText();
+  return ({ kind, person, by, time, note }: Schema['DirectFindingEvent']) =>
+    `${t(CORRECTIONS[kind] ?? ANSWERS[kind] ?? 'directCorrected', { name: formatName(person) || by, time: formatTime(time) })} ${note}`;
+}
+
+/** The finding's text. If it does not stand, that comes first, with who said so and why. */
+function Statement({ finding, className }: { finding: Finding; className: string }) {
+  const { t } = useText();
+  const textOf = useEventText();
+  const retraction = retractionOf(finding);
+  if (!retraction) return <p className={className}>{finding.text}</p>;
+  const original = hasEvent(finding, 'withdrawn') ? <del>{finding.text}</del> : finding.text;
+  return (
+    <div className="stack tight">
+      <Notice type="warning" title={t(retraction)} lines={finding.events.filter(isRetraction).map(textOf)} />
+      {finding.text && <p className={`${className} muted`}>{t('retractionOriginal')} {original}</p>}
+    </div>
+  );
+}
 
 /** What has happened to a finding since it was raised, the gravest first. */
 export function changesOf(finding: Finding): TextKey[] {
@@ -86,19 +116,17 @@ export function FindingCard({ finding, doctor, isOpened, onStart }: CardProps) {
   // A correction that arrives on an unattended screen has not been opened.
   const [firstRevision] = useState(finding.revision);
   useOpening(isOpened ? doctor : undefined, firstRevision);
-  function eventOf({ kind, person, by, time, note }: Schema['DirectFindingEvent']) {
-    const text = `${t(CORRECTIONS[kind] ?? ANSWERS[kind] ?? 'directCorrected', { name: formatName(person) || by, time: formatTime(time) })} ${note}`;
-    return kind in CORRECTIONS ? <strong>{text}</strong> : text;
-  }
+  const textOf = useEventText();
+  const eventOf = (event: Schema['DirectFindingEvent']) => (event.kind in CORRECTIONS ? <strong>{textOf(event)}</strong> : textOf(event));
   const description = (
     <div className="stack tight">
-      <p className="written statement">{hasEvent(finding, 'withdrawn') ? <del>{finding.text}</del> : finding.text}</p>
+      <Statement finding={finding} className="written statement" />
       {!finding.text && <p className="muted">{t('directWithheld')}</p>}
       {finding.study_uid && finding.text && <FindingStudy finding={finding} />}
       <p>{joined(finding.examination, finding.accession, finding.by.replace(/@(hl7|token)$/, ''), t('directRaisedAt', { time: formatTime(finding.raised) }))}</p>
       {(!finding.study_uid || finding.identity_in_doubt) && <strong>{t(finding.study_uid ? 'directInDoubt' : 'directNoStudy')}</strong>}
       <DoctorState doctor={doctor} />
-      {finding.events.map((it, at) => <p key={at} className="written">{eventOf(it)}</p>)}
+      {finding.events.filter(event => !isRetraction(event)).map((event, at) => <p key={at} className="written">{eventOf(event)}</p>)}
       {!hasEvent(finding, 'agreed', 'disagreed', 'withdrawn') && <p>{t('directUnchecked')}</p>}
       {finding.open && <p>{t('findingUnanswered')} <Countdown until={finding.due} /> {finding.phone && `${t('criticalPhone')} ${finding.phone}`}</p>}
       <div className="row">
@@ -144,11 +172,13 @@ function StepDialog({ finding, action, onAnswered, onClose }: Started & { onAnsw
     call(api.POST('/critical-findings/{id}/actions', { params: { path: { id } }, body: { ...values, action, revision } })).then(onAnswered).then(onClose).finally(reload);
   if (action === 'phoned') return <DialogPatient value={patientIn(finding)}><CallForm record={send} onClose={onClose} /></DialogPatient>;
   const corrects = action === 'disagree' || action === 'withdraw';
-  const label = corrects ? 'reason' : action === 'acknowledge' ? 'measuresTaken' : 'note';
+  const acknowledgesRetraction = action === 'acknowledge' && !!retractionOf(finding);
+  const label = corrects ? 'reason' : action === 'acknowledge' && !acknowledgesRetraction ? 'measuresTaken' : 'note';
+  const help = corrects ? t('directRingsAgain') : acknowledgesRetraction && t('retractionReview');
   return (
     <FormDialog title={patientIn(finding)} submit={ACTIONS[action] ?? 'save'} action={send} onCancel={onClose}>
-      <p className="quoted form-note">{finding.text}</p>
-      <TextField name="note" label={label} extra={corrects && t('directRingsAgain')} required={corrects} charsMax={2000} />
+      <Statement finding={finding} className="quoted form-note" />
+      <TextField name="note" label={label} extra={help} required={corrects} charsMax={2000} />
     </FormDialog>
   );
 }

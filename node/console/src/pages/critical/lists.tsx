@@ -15,12 +15,27 @@ import { useSession } from '../../session/state';
 import { useChanges } from '../consultation/changes';
 import { joined, patientIn, type Source, type Task } from '../home/work';
 import { DoctorName, useDoctors } from './doctor';
-import { changesOf, CorrectedTag, type Finding, FindingCard, hasEvent, RaiseDirect, useSteps } from './finding';
+import { changesOf, CorrectedTag, type Finding, FindingCard, hasEvent, RaiseDirect, retractionOf, useSteps } from './finding';
 
 const SHOWN_MAX = 3;
+/** The demand itself says these. */
+const RETRACTION_TAGS: TextKey[] = ['directWithdrawnTag', 'directDisputedTag'];
 
-const demandOf = ({ actions, overdue }: Finding): TextKey =>
-  actions.includes('acknowledge') ? (overdue ? 'criticalOverdue' : 'criticalToAcknowledge') : overdue ? 'directTelephone' : 'directWaiting';
+/** Words what an open finding asks of the user. */
+function useDemand() {
+  const { t } = useText();
+  return (finding: Finding): string => {
+    const { actions, overdue } = finding;
+    const mayAcknowledge = actions.includes('acknowledge');
+    const retraction = retractionOf(finding);
+    if (retraction) {
+      const demand = mayAcknowledge ? 'retractionToAcknowledge' : overdue ? 'retractionTelephone' : 'retractionWaiting';
+      return t(demand, { retraction: t(retraction) });
+    }
+    if (mayAcknowledge) return t(overdue ? 'criticalOverdue' : 'criticalToAcknowledge');
+    return t(overdue ? 'directTelephone' : 'directWaiting');
+  };
+}
 
 export function useOpenFindings() {
   const { isLocked, is_observer } = useSession();
@@ -39,10 +54,11 @@ export const FINDINGS: Source = {
   page: 'patients',
   permission: 'consultations',
   useWork() {
-    const [{ t }, { query, findings }] = [useText(), useOpenFindings()];
+    const demandOf = useDemand();
+    const { query, findings } = useOpenFindings();
     const open = { dialog: (close: () => void) => <Register onClose={close} /> };
     const taskOf = (finding: Finding): Task => ({
-      id: finding.id, rank: 'critical', title: t(demandOf(finding)), subject: patientIn(finding), detail: finding.examination, due: finding.due, open,
+      id: finding.id, rank: 'critical', title: demandOf(finding), subject: patientIn(finding), detail: finding.examination, due: finding.due, open,
       findings: query.data?.findings?.[finding.id], tags: <CorrectedTag finding={finding} />,
     });
     return { query, tasks: findings.map(taskOf) };
@@ -52,6 +68,7 @@ export const FINDINGS: Source = {
 export function DirectBanner({ hasWatermark }: { hasWatermark?: boolean }) {
   const [{ t }, { findings, hasFailed }, { isInterrupted }] = [useText(), useOpenFindings(), useChanges()];
   const [isOpen, setOpen] = useState(false);
+  const demandOf = useDemand();
   const doctorOf = useDoctors(findings.slice(0, SHOWN_MAX).map(finding => finding.id));
   return (
     <>
@@ -60,9 +77,9 @@ export function DirectBanner({ hasWatermark }: { hasWatermark?: boolean }) {
           <div className="critical-banner" role="alert" aria-label={t('criticalFinding')}>
             {findings.slice(0, SHOWN_MAX).map(it => (
               <div key={it.id} className="row spread">
-                <p className="grow"><strong>{t(demandOf(it))}</strong> {joined(patientIn(it), it.examination)}</p>
+                <p className="grow"><strong>{demandOf(it)}</strong> {joined(patientIn(it), it.examination)}</p>
                 <DoctorName doctor={doctorOf(it.id)} />
-                {changesOf(it).map(change => <strong key={change}>{t(change)}</strong>)}
+                {changesOf(it).filter(change => !RETRACTION_TAGS.includes(change)).map(change => <strong key={change}>{t(change)}</strong>)}
                 <Button size="small" onClick={() => setOpen(true)}>{t('directOpen')}</Button>
               </div>
             ))}

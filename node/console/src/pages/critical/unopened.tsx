@@ -11,7 +11,7 @@ import { useSession } from '../../session/state';
 import { studyOf, useMove } from '../consultation/summary';
 import { joined, patientIn, type Source, type Task } from '../home/work';
 import { useDoctors } from './doctor';
-import { CorrectedTag, type Finding, FindingCard, useSteps } from './finding';
+import { CorrectedTag, type Finding, FindingCard, retractionOf, useSteps } from './finding';
 
 /** One that still rings has a task of its own. */
 const isRinging = (unopened: Schema['UnopenedFinding']) =>
@@ -37,7 +37,9 @@ export const UNOPENED_FINDINGS: Source = {
       }
       if (!finding) return [];
       const open = { dialog: (close: () => void) => <FindingDialog finding={finding} onClose={close} /> };
-      return [{ ...common, id: finding.id, subject: patientIn(finding), detail: joined(finding.examination, formatTime(time)), tags: <CorrectedTag finding={finding} />, open }];
+      const retraction = retractionOf(finding);
+      const title = retraction ? t('retractionUnopened', { retraction: t(retraction) }) : common.title;
+      return [{ ...common, title, id: finding.id, subject: patientIn(finding), detail: joined(finding.examination, formatTime(time)), tags: <CorrectedTag finding={finding} />, open }];
     }
     return { query, tasks: query.data?.filter(unopened => !isRinging(unopened)).flatMap(tasksOf) };
   },
