@@ -11,7 +11,13 @@ const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
 const { code } = createRequire(join(cache, 'console/'))('esbuild').transformSync(source, { loader: 'ts' });
 const { followsFindings, isSignedBy, sectionsOf, withFiles } = await import(`data:text/javascript,${encodeURIComponent(code)}`);
 
+const archive = readFileSync(new URL('../../node/archive/src/reports.rs', import.meta.url), 'utf8');
+const [, retraction] = /const FINDING_WITHDRAWN: &str =\s*"(.*)";/.exec(archive);
+
 const DIVIDED = [
+  [`${retraction}\n危急值：气胸\n结论：气胸。`, { retraction, doubted: '气胸', impression: '气胸。' }],
+  [`【已删除】\n${retraction}\n危急值：气胸`, { retraction, banner: '【已删除】', doubted: '气胸' }],
+  ['【已删除】\n危急值：气胸', { banner: '【已删除】', critical: '气胸' }],
   ['影像所见：结节影。\r\n诊断意见：结节。\r\n建议：随访。', { impression: '结节。', advice: '随访。', findings: '结节影。' }],
   ['检查所见：结节影。印象：结节，建议随访。', { impression: '结节，建议随访。', findings: '结节影。' }],
   ['【所见】结节影。【印  象】结节。建议：随访。', { impression: '结节。', advice: '随访。', findings: '结节影。' }],

@@ -2,12 +2,15 @@
 //
 // Only headings are ever left out. A text whose division is uncertain stays whole.
 
-/** The order in which sections are shown. A correction and an addendum may overrule the impression, so they precede it. */
-const ORDER = ['banner', 'critical', 'correction', 'addendum', 'impression', 'advice', 'findings', 'other'] as const;
+/**
+ * The order in which sections are shown. A correction and an addendum may overrule the impression, so they precede it.
+ * Under a `retraction`, the critical findings are `doubted`: the notice does not say which of them was withdrawn.
+ */
+const ORDER = ['retraction', 'banner', 'doubted', 'critical', 'correction', 'addendum', 'impression', 'advice', 'findings', 'other'] as const;
 
 export type Kind = (typeof ORDER)[number];
 /** The page words the headings of these. The other kinds keep their own in their text. */
-export type Headed = Exclude<Kind, 'banner' | 'other'>;
+export type Headed = Exclude<Kind, 'retraction' | 'banner' | 'other'>;
 
 export interface Section {
   kind: Kind;
@@ -52,6 +55,8 @@ const INLINE = new RegExp(`(?:${LINE_START}|(${BREAK}))(${WORD})\\s*[:：]|(?:${
 const TABLE_ROW = /^\s*[│|]|\t.*\t/;
 /** Such as the warning that the study was deleted in its PACS. */
 const BANNER = /^\s*【[^】]*】\s*$/;
+/** The banner that `node/archive/src/reports.rs` puts above a report whose critical finding was withdrawn. */
+const RETRACTION = /^\s*【本报告签发后，该检查的危急值已撤回/;
 /** Forms have the field also when there is no critical finding. */
 const NONE = /^(无|否|没有|未见|未发现|阴性|非|不是|none|no|negative|n\/a)?(危急值)?[\s。.\-—/]*$/i;
 
@@ -128,21 +133,23 @@ export function sectionsOf(text: string): Section[] {
   const lines = text.split(/\r\n|[\n\r\v\f\x85\u2028\u2029]/);
   const banners: string[] = [];
   while (lines.length && BANNER.test(lines[0]!) && !headingsIn(lines[0]!).length) banners.push(lines.shift()!);
-  const banner: Section = { kind: 'banner', text: banners.join('\n') };
+  const notices = banners.map((line): Section => ({ kind: RETRACTION.test(line) ? 'retraction' : 'banner', text: line }));
+  const isRetracted = notices.some(notice => notice.kind === 'retraction');
   const body = lines.join('\n');
   const ages = (body.match(AGE) ?? []).map((age): Passage => ({ kind: 'other', text: age }));
   const passages = [...ages, ...passagesOf(body.replace(AGE, '').split('\n'))].filter(passage => passage.text.trim() && !(passage.kind === 'other' && EMPTY_NOTE.test(passage.text)));
   const sections = passages.map(({ kind, text: written }): Section => {
     const isDenied = kind === 'critical' && NONE.test(written.trim());
-    return isDenied ? { kind: 'other', text: `危急值：${written.trim()}` } : { kind, text: written };
+    if (isDenied) return { kind: 'other', text: `危急值：${written.trim()}` };
+    return { kind: kind === 'critical' && isRetracted ? 'doubted' : kind, text: written };
   });
   const count = (kind: Kind): number => sections.filter(section => section.kind === kind).length;
   // Several impressions belong to several examinations, which only their places tell apart.
-  const isDivisible = count('impression') === 1 || (!count('impression') && count('critical') > 0);
-  return ordered([banner, ...(isDivisible ? sections : [{ kind: 'other' as const, text: body }])]);
+  const isDivisible = count('impression') === 1 || (!count('impression') && count('critical') + count('doubted') > 0);
+  return ordered([...notices, ...(isDivisible ? sections : [{ kind: 'other' as const, text: body }])]);
 }
 
-export const isHeaded = (kind: Kind): kind is Headed => kind !== 'banner' && kind !== 'other';
+export const isHeaded = (kind: Kind): kind is Headed => kind !== 'retraction' && kind !== 'banner' && kind !== 'other';
 /** Whether it belongs to what a reader needs first. */
 export const isAnswer = ({ kind }: Section): boolean => kind !== 'findings' && kind !== 'other';
 

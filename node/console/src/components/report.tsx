@@ -13,7 +13,8 @@ export interface Examination {
 }
 
 const HEADINGS: Record<Headed, TextKey> = {
-  critical: 'reportCritical', correction: 'correctionReason', addendum: 'reportAddendum', impression: 'impression', advice: 'advice', findings: 'reportFindings',
+  doubted: 'reportDoubted', critical: 'reportCritical', correction: 'correctionReason', addendum: 'reportAddendum',
+  impression: 'impression', advice: 'advice', findings: 'reportFindings',
 };
 
 /** The sections of a report that was written in fields. */

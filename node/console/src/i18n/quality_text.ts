@@ -14,6 +14,7 @@ export const QUALITY_TEXT = {
   examinedUndated: ['Examination date unknown', '检查日期不详'],
   reportedAt: ['Reported {time}', '报告时间 {time}'],
   reportCritical: ['Critical finding', '危急值'],
+  reportDoubted: ['Critical finding as first recorded (see the notice above)', '原危急值记录（以上方提示为准）'],
   reportCriticalLine: ['{name}: {text}', '{name}：{text}'],
   reportOther: ['Other information', '其他信息'],
   reportAddendum: ['Addendum', '补充报告'],
