@@ -26,8 +26,8 @@ export const ISSUER_TEXT = {
     '{linked} 例检查可确定归属医院，{unlinked} 例将撤回并等待人工确认。',
   ],
   issuerConflicts: [
-    '{count} studies differ in name, sex or birth date from other records with their patient ID. They go to the identity review. If they are many, this is another numbering: cancel.',
-    '{count} 例检查的姓名、性别或出生日期与同一患者号的其他记录不符，将转入身份核对。如果数量较多，说明这是另一套患者号，请取消。',
+    '{count} studies, counting those from other sources, will differ in name, sex or birth date from other records with their patient ID, and go to the identity review. They need not be among the studies below. If they are many, this is another numbering: cancel.',
+    '全院将有 {count} 例检查因姓名、性别或出生日期与同一患者号的其他记录不符而转入身份核对。此数单独统计，也计入受牵连的其他来源的检查，不能与下方例数相加减。如果数量较多，说明这是另一套患者号，请取消。',
   ],
   issuerLikeMove: [
     'As after a move to another patient, their cloud films and copies at other hospitals close. The images are not changed.',
