@@ -33,7 +33,7 @@ function makeCover() {
     unlinked: ['患者档案的合并或关联已撤销，该检查可能属于他人。', 'A link between patient records was undone, so the study may belong to another patient.'],
     revised: ['部分图像或报告已撤除，或患者信息已更正，请在控制台重新调阅。', 'Images or reports were removed, or patient details corrected. Open the study again from the console.'],
     'report-corrected': ['该检查的报告已更正，请在控制台重新调阅，以更正后的报告为准。', 'A report was corrected. Open the study again from the console, and read the new one.'],
-    'report-withdrawn': ['该检查的报告已撤回，或其中的危急值已撤回。请勿再引用原结论，并请在控制台重新调阅。', 'A report, or a critical finding in it, was withdrawn. Do not rely on its conclusion, and open the study again from the console.'],
+    'report-withdrawn': ['该检查的报告已撤回，或其中的危急值已撤回或经复核否定。请勿再引用其结论，并请在控制台重新调阅。', 'A report was withdrawn, or its critical finding was withdrawn or disputed. Do not rely on its conclusion, and open the study again from the console.'],
     revoked: ['患者已撤回授权或禁止调阅。', 'The patient has withdrawn consent or refused access.'],
     expired: ['本次调阅已失效，请在控制台重新调阅。', 'This copy is no longer valid. Open the study again from the console.'],
     restricted: ['您对该检查的调阅权限已终止。', 'Your access to this study has ended.'],

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::catalogue;
+use crate::catalogue::copies::Closed;
 use crate::catalogue::renditions::pdf_uid;
 use crate::features::consultation::findings::{DirectFinding, FindingStep, NewFinding};
 use crate::features::consultation::report_uids;
@@ -10,6 +11,7 @@ use crate::features::registration::EraseStudy;
 use crate::features::reports::withdrawn_findings::{
     keep_withdrawal_marks, marked_count, withdrawal_marks, without_withdrawn_findings,
 };
+use crate::features::validity::OnScreen;
 use crate::internal::{awaits_correction, finding_gist, patient_findings, patient_gist, report_findings};
 use crate::tests::harness::patient;
 
@@ -94,6 +96,28 @@ fn a_filed_report_with_a_withdrawn_finding_is_marked_here_and_where_it_is_fetche
     assert_eq!(marks(), [false, false]);
     withdraw(&alliance, &finding);
     assert_eq!(marks(), [true, true]);
+}
+
+#[test]
+fn a_withdrawn_finding_outdates_an_open_page_with_its_report() {
+    let alliance = Alliance::new();
+    let finding = raise(&alliance, CHEST, "左侧气胸");
+    let id = alliance.accepted_by("chest", new_case(CHEST, Service::Difficult));
+    alliance.read("chest", &id);
+    let (_, sop) = report_uids(id.parse().unwrap(), 1);
+    alliance.store_report(&sop);
+    let node = &alliance[CLINIC];
+    let copies = &node.disclosure.copies;
+    let doctor = alliance.user("doctor").1;
+    let study = catalogue::study(node.base.catalogue.view(), CHEST).unwrap().unwrap();
+    let open = || copies.stamp(&doctor, CHEST, OnScreen::Own(&study.patient)).unwrap();
+    let poll = |stamp: &str| copies.why_outdated(&doctor, CHEST, stamp).unwrap();
+
+    let stamp = open();
+    assert_eq!(poll(&stamp), None);
+    withdraw(&alliance, &finding);
+    assert_eq!(poll(&stamp), Some(Closed::ReportWithdrawn));
+    assert_eq!(poll(&open()), None, "a page that is opened afterwards has the warning");
 }
 
 #[test]
