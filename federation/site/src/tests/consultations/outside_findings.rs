@@ -121,6 +121,31 @@ fn a_withdrawn_finding_outdates_an_open_page_with_its_report() {
 }
 
 #[test]
+fn the_check_at_signing_asks_only_for_a_finding_that_is_not_raised() {
+    let alliance = Alliance::new();
+    alliance.enrol(CLINIC, "local,L,chief,township,2A,permanent,permanent,chest,2");
+    let (service, reader) = alliance.user("local");
+    let id = ok(service.read_own(&reader, CHEST)).id().to_string();
+    let is_asked = |impression: &str| {
+        let warnings = service.check_report(&reader, &id, &report(impression).text, true).unwrap();
+        warnings.iter().any(|warning| warning.kind == "critical")
+    };
+    let asked = || ["左侧大量气胸。", "心包大量积液。"].map(is_asked);
+    assert_eq!(asked(), [true, true]);
+
+    let new = NewFinding {
+        study: CHEST.into(),
+        code: "massive-pleural-collection".into(),
+        text: "左侧".into(),
+        ..NewFinding::default()
+    };
+    let finding = ok(service.findings.raise(&alliance.user("doctor").1, &new));
+    assert_eq!(asked(), [false, true]);
+    withdraw(&alliance, &finding);
+    assert_eq!(asked(), [true, true]);
+}
+
+#[test]
 fn a_withdrawn_finding_withholds_every_file_up_to_its_report_and_warns_in_the_cases_own() {
     let alliance = Alliance::new();
     let id = alliance.accepted_by("chest", new_case(CHEST, Service::Difficult));

@@ -96,6 +96,8 @@ impl CaseReports {
         let subject = Subject { sex: &state.patient.sex, description: &state.study().description };
         let mut unraised = settings.value.critical.clone();
         unraised.retain(|listed| state.critical.iter().all(|raised| raised.code != listed.code));
+        let outside = self.cases.outside_findings(caller, case)?;
+        unraised.retain(|listed| outside.iter().all(|raised| raised.code != listed.code));
         let found = report::check(&written, &subject, &unraised).into_iter();
         let found = found.map(|it| Warning { kind: it.kind.into(), message: it.message, message_zh: it.message_zh });
         let awaited = state.seats().iter().filter(|(_, duty)| *duty == Duty::Advise).count();
