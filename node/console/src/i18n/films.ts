@@ -98,7 +98,7 @@ export const FILM_TERMS = {
     sensitive: ['Sensitive or restricted study', '敏感或受限检查'],
     minor: ['Under 18 when the number was confirmed', '确认手机号时未满 18 周岁'],
     'unknown-age': ['Age unknown', '年龄不详'],
-    'critical-finding': ['A critical finding was unacknowledged; ask the doctor first', '当时有危急值未确认，请先联系医师'],
+    'critical-finding': ['A critical finding was unacknowledged, or withdrawn with its report uncorrected; ask the doctor first', '当时有危急值未确认，或已撤回而报告未更正，请先联系医师'],
     late: ['Examined over 30 days before, before the PACS was indexed, or undated', '检查已超过 30 天、属于 PACS 历史检查或日期不详'],
     restored: ['Data was restored; a link that was sent may not work', '系统恢复过数据，此前发送的链接可能已失效'],
     'not-sent': ['The SMS gateway failed', '短信发送失败'],
@@ -106,8 +106,8 @@ export const FILM_TERMS = {
   },
   filmCaution: {
     'critical-finding': [
-      'A critical finding is unacknowledged. A doctor must reach the patient first: call the reporting doctor now, and ask the patient to wait.',
-      '本次检查有危急值尚未确认，须先由医师联系患者。请立即通知报告医师，并请患者稍候。',
+      'A critical finding is unacknowledged, or was withdrawn or disputed and the report is not corrected yet. A doctor must reach the patient first: call the reporting doctor now, and ask the patient to wait.',
+      '本次检查有危急值尚未确认，或危急值已撤回、经复核否定而报告尚未更正，须先由医师联系患者。请立即通知报告医师，并请患者稍候。',
     ],
     corrected: ["The study's patient details were corrected. Check that it is this patient's.", '本次检查的患者信息有过更正，请核对是否为患者本人的检查。'],
     'identity-in-doubt': ["The patient's identity is in doubt. Have it checked first.", '患者身份待核实，请先核实再发放。'],

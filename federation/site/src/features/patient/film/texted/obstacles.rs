@@ -34,6 +34,7 @@ pub enum DeskReason {
     /// At the confirmation, so the number may be a parent's.
     Minor,
     UnknownAge,
+    /// One is unacknowledged, or was withdrawn and the report that states it is not corrected yet.
     CriticalFinding,
     /// The examination is old or has no date, or its report is from the PACS's earlier stock.
     Late,
@@ -123,7 +124,11 @@ impl TextedFilms {
             Majority::Unknown => reasons.push(DeskReason::UnknownAge),
             Majority::Adult => {}
         }
-        if has_open_finding(&self.cases, &links.store, uid)? {
+        let cases = self.cases.with_study(uid)?;
+        let awaits_correction = cases
+            .iter()
+            .any(|case| case.state.study().uid.as_str() == uid.as_str() && case.awaited_corrector().is_some());
+        if awaits_correction || has_open_finding(&self.cases, &links.store, uid)? {
             reasons.push(DeskReason::CriticalFinding);
         }
         Ok(reasons)
