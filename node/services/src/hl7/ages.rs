@@ -39,7 +39,7 @@ impl MessageAge {
                  again under the child's own, or correct the age"
             ),
         };
-        Err(Fault::new(Condition::DuplicateKey, "PID", text))
+        Err(Fault::new(Condition::DataType, "PID", text))
     }
 }
 
@@ -73,7 +73,10 @@ fn is_void(status: ReportStatus) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use tessera_site::features::identity::IdentityError;
+
     use super::*;
+    use crate::hl7::translate::fault_of;
 
     fn decided(age: &str, outcome: AgeOutcome) -> Result<Reading, Fault> {
         let text = format!(
@@ -102,10 +105,15 @@ mod tests {
             [("0", AgeOutcome::UnderParent, "0", true), ("3|d", AgeOutcome::OfMovedChild, "3d", false)]
         {
             let Err(fault) = decided(age, outcome) else { panic!("not refused") };
-            assert_eq!(fault.condition, Condition::DuplicateKey);
+            assert_eq!(fault.condition, Condition::DataType);
             assert!(fault.text.starts_with(&format!("the stated age is {quoted},")), "{fault}");
             assert_eq!(fault.text.contains("confirm the real name"), may_confirm, "{fault}");
         }
+    }
+
+    #[test]
+    fn a_newborns_refusal_has_the_released_condition() {
+        assert_eq!(fault_of(IdentityError::NewbornUnderParent.into()).condition, Condition::DataType);
     }
 
     #[test]

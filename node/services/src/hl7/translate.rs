@@ -64,7 +64,6 @@ pub fn fault_of(error: SiteError) -> Fault {
         SiteError::Identity(
             IdentityError::MergeDisputed(_) | IdentityError::MergeUndone | IdentityError::AlreadyMerged,
         ) => (Condition::DuplicateKey, "MRG-1"),
-        SiteError::Identity(IdentityError::NewbornUnderParent) => (Condition::DuplicateKey, "PID"),
         SiteError::Input(_) | SiteError::Identity(_) => (Condition::DataType, "PID"),
         SiteError::Encounter(_) => (Condition::DataType, "PV1"),
         _ => (Condition::Internal, ""),
