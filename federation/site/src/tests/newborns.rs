@@ -470,6 +470,43 @@ fn a_childs_own_patient_id_loses_the_mothers_number() {
 }
 
 #[test]
+fn a_cleared_field_leaves_an_adults_only_patient_id_in_review() {
+    let world = World::new();
+    let feed = &world[A].feeds.identity;
+    let caller = world[A].caller();
+    let cleared = record("1", "", "");
+    link_to_mother(&world);
+    store_as_mother(&world, AFTER_BIRTH, "20260520");
+    report_age(&world, stated("0", "20260520", 1)).expect("no study keeps the patient ID hers");
+
+    ok(feed.clear_parents_number(&caller, &cleared, IdentifierKind::Resident));
+    assert!(feed.has_given(&caller, &cleared, IdentifierKind::Resident).expect("a working disk"));
+    assert!(mothers_history(&world).is_empty());
+    assert_eq!(under_review(&world), [AFTER_BIRTH]);
+}
+
+#[test]
+fn a_correction_that_states_no_birth_date_removes_no_number() {
+    let world = World::new();
+    let feed = &world[A].feeds.identity;
+    let caller = world[A].caller();
+    ok(feed.report_patient(&caller, (&record("2", "测试", "19800101"), &[MOTHER.to_owned()]), ""));
+    link_to_mother(&world);
+    // The device has filled in the day of the examination.
+    world[A].store_quiet(Description {
+        patient_name: "测式".into(),
+        birth_date: "20260520".into(),
+        study_date: "20260520".into(),
+        ..image_of(AFTER_BIRTH, "TRIAL", "1")
+    });
+
+    let attributes = Attributes { name: Some("测试".into()), ..Attributes::default() };
+    let action = IdentityAction::Correct { study: AFTER_BIRTH.into(), attributes };
+    ok(world[A].identity.review.decide(&caller, IdentityDecision { action, reason: "a typo".into() }, Arc::new(drop)));
+    assert!(feed.has_document(&caller, &record("1", "", "")).expect("a working disk"));
+}
+
+#[test]
 fn a_retried_age_is_overruled_unless_the_childs_study_was_moved() {
     for (is_moved, expected) in [(false, AgeOutcome::Overruled), (true, AgeOutcome::OfMovedChild)] {
         let world = World::new();

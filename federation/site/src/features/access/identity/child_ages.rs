@@ -92,6 +92,7 @@ impl IdentityFeed {
     }
 
     /// Applies a cleared field to a parent's number on a child's own patient ID, where it links nothing.
+    /// Unless the holder has another patient ID, this one may be hers, so a person decides.
     pub(crate) async fn clear_parents_number(
         &self,
         program: &Caller,
@@ -103,8 +104,13 @@ impl IdentityFeed {
         if !self.has_given(program, patient, kind)? {
             return Ok(());
         }
-        let mut dropped = Vec::from_iter(self.input.identities.borrowed_numbers(&local)?);
-        dropped.retain(|number| number.kind() == kind);
+        let identities = &self.input.identities;
+        let mut dropped = Vec::new();
+        for number in identities.borrowed_numbers(&local)? {
+            if number.kind() == kind && !identities.other_patient_ids(&local, &number)?.is_empty() {
+                dropped.push(number);
+            }
+        }
         if dropped.is_empty() {
             return Ok(());
         }

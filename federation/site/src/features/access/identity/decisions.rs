@@ -179,7 +179,8 @@ impl IdentityReview {
         if let IdentityAction::Confirm { patient, identifier } = &decision.action {
             return Ok((self.confirm(patient, identifier, &by).await?, MovedReports::default()));
         }
-        let is_correction = matches!(decision.action, IdentityAction::Correct { .. });
+        let corrects_birth_date =
+            matches!(&decision.action, IdentityAction::Correct { attributes, .. } if attributes.birth_date.is_some());
         let why = by.why.clone();
         let this = self.clone();
         let work = move || this.decide_on_studies(decision.action, keep, &by, &progress);
@@ -191,7 +192,7 @@ impl IdentityReview {
             still_in_doubt.retain(|uid| matches!(self.study_seen_by(caller, uid), Ok(Some(_))));
         }
         if let Decided::Corrected { study, needs_review, .. } = &mut decided.0
-            && is_correction
+            && corrects_birth_date
             && *needs_review
         {
             *needs_review = self.remove_refuted_numbers(caller, &study.study, &why).await?;
