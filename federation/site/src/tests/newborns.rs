@@ -533,19 +533,22 @@ fn a_retried_age_is_overruled_unless_the_childs_study_was_moved() {
 fn a_reports_study_is_held_while_it_is_kept_from_the_mother() {
     let world = World::new();
     link_to_mother(&world);
-    for (study, name, accession) in [(BEFORE_BIRTH, "测试", "A1"), (AFTER_BIRTH, "测试之女", "A2")] {
+    for (study, id, name, accession) in
+        [(BEFORE_BIRTH, "1", "测试", "A1"), (AFTER_BIRTH, "1", "测试之女", "A2"), (LATER, "9999", "测试", "A4")]
+    {
         world[A].store_quiet(Description {
             patient_name: name.into(),
             birth_date: "19800101".into(),
             study_date: "20260520".into(),
             accession: accession.into(),
-            ..image_of(study, "TRIAL", "1")
+            ..image_of(study, "TRIAL", id)
         });
     }
-    for (accession, expected) in [("A1", false), ("A2", true), ("A3", false)] {
+    for (id, accession, expected) in [("1", "A1", false), ("1", "A2", true), ("1", "A3", false), ("9999", "A4", false)]
+    {
         let subject = ReportSubject {
             site: world[A].caller().site.clone(),
-            patient: record("1", "", ""),
+            patient: record(id, "", ""),
             study_uid: String::new(),
             accession: accession.into(),
             order_numbers: Default::default(),

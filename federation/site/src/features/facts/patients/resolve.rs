@@ -87,7 +87,7 @@ impl Identities {
     }
 
     /// Whether a study has lost its links because it may be a child's.
-    pub(super) fn suggests_child(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
+    pub(crate) fn suggests_child(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
         Ok(may_be_borrowed(resolution)
             && (resolution.stopped.contains(&UnlinkedReason::Newborn)
                 || catalogue::infants::is_marked(self.catalogue.view(), &study.description.study)?))

@@ -135,7 +135,11 @@ impl Orders {
         for local in &aliases {
             for study in identities.studies_of(local)? {
                 let is_own = study.site == subject.site.as_str() && study.fetched_from.is_none();
-                if is_own && is_meant(&study) && !identities.belongs_to(&study, &aliases) {
+                if !is_own || !is_meant(&study) || identities.belongs_to(&study, &aliases) {
+                    continue;
+                }
+                // A study also leaves a patient ID that looks like a placeholder, and no decision is due on that.
+                if identities.suggests_child(&study, &identities.resolve(&study)?)? {
                     return Ok(true);
                 }
             }
