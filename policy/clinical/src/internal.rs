@@ -2,6 +2,7 @@
 
 pub use crate::consultation::report::gist::{Gist, Risk, gist, gist_of_text};
 pub use crate::consultation::report::quote::label;
+pub use crate::consultation::report::raised::is_raised_as_concluded;
 pub use crate::follow_up::mentions::{Mention, Standing, mentions};
 pub use crate::follow_up::notes::{Choice, Interval, Offer};
 pub use crate::mapping::message_modality::with_modality;

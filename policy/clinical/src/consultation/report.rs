@@ -8,6 +8,7 @@ pub(crate) mod gist;
 mod lexicon;
 mod outcome;
 pub(crate) mod quote;
+pub(crate) mod raised;
 mod remains;
 mod resolution;
 mod sides;

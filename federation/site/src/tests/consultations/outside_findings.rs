@@ -141,6 +141,7 @@ fn the_check_at_signing_asks_only_for_a_finding_that_is_not_raised() {
     };
     let finding = ok(service.findings.raise(&alliance.user("doctor").1, &new));
     assert_eq!(asked(), [false, true]);
+    assert!(is_asked("右侧大量气胸。"), "nobody was told of this side");
     withdraw(&alliance, &finding);
     assert_eq!(asked(), [true, true]);
 }

@@ -370,3 +370,24 @@ fn long_texts_give_a_bounded_number_of_warnings() {
     let many = vec![SETTINGS.critical_finding("tamponade").unwrap().clone(); 30];
     assert_eq!(check(&text, &Subject { sex: "", description: "" }, &many).len(), WARNINGS_MAX);
 }
+
+#[test]
+fn a_raised_finding_counts_only_for_its_side() {
+    let listed = SETTINGS.critical.iter().find(|listed| listed.code == "massive-pleural-collection").unwrap();
+    let table: [(&[&str], &str, bool); 11] = [
+        (&[], "大量气胸。", false),
+        (&[""], "大量气胸。", true),
+        (&[""], "左侧大量气胸。", false),
+        (&["左侧"], "左侧大量气胸，纵隔向右移位。右肺结节。", true),
+        (&["左侧"], "左侧大量气胸，肺压缩70%左右。", true),
+        (&["左侧"], "右侧大量气胸。", false),
+        (&["左侧，右肺未见异常"], "右侧大量气胸。", false),
+        (&["左侧"], "双侧大量气胸。", false),
+        (&["左侧", "右侧"], "双侧大量气胸。", true),
+        (&["双侧"], "右侧大量气胸。", true),
+        (&["Left"], "右侧大量气胸。", false),
+    ];
+    for (texts, impression, expected) in table {
+        assert_eq!(raised::is_raised_as_concluded(listed, texts, impression), expected, "{texts:?}: {impression}");
+    }
+}

@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use tessera_clinical::consultation::Duty;
 use tessera_clinical::consultation::report::{self, Subject};
+use tessera_clinical::internal::is_raised_as_concluded;
 use tessera_federation::ConsultationId;
 
 use super::images::is_version;
@@ -97,7 +98,11 @@ impl CaseReports {
         let mut unraised = settings.value.critical.clone();
         unraised.retain(|listed| state.critical.iter().all(|raised| raised.code != listed.code));
         let outside = self.cases.outside_findings(caller, case)?;
-        unraised.retain(|listed| outside.iter().all(|raised| raised.code != listed.code));
+        unraised.retain(|listed| {
+            let alike = outside.iter().filter(|raised| raised.code == listed.code);
+            let texts = Vec::from_iter(alike.map(|raised| raised.text.as_str()));
+            texts.is_empty() || !is_raised_as_concluded(listed, &texts, &text.impression)
+        });
         let found = report::check(&written, &subject, &unraised).into_iter();
         let found = found.map(|it| Warning { kind: it.kind.into(), message: it.message, message_zh: it.message_zh });
         let awaited = state.seats().iter().filter(|(_, duty)| *duty == Duty::Advise).count();
