@@ -269,17 +269,48 @@ fn an_emergency_never_asks_but_is_reported() {
     assert_eq!(scene.audited_looks(), [("li.wei@hospital-b".to_owned(), Action::View)]);
 }
 
-#[test]
-fn an_experts_lease_follows_their_assignment_at_the_holder() {
-    let scene = Scene::linked();
-    let (case, expert) = scene.assigned_case(EXAMINED, &[]);
-    // The transfers of these tests store no signed request.
+/// The transfers of these tests store none.
+fn store_signed_requests(scene: &Scene) {
     for received in RECEIVED_DISCLOSURES.all(&scene[B].base.store).unwrap() {
         let mut batch = Batch::new();
         let signed = received.request.sign(&scene[B].host.credentials.command);
         scene[A].users.audit.put_disclosure(&mut batch, received.id, &signed).unwrap();
         scene[A].base.store.submit(batch).unwrap();
     }
+}
+
+#[test]
+fn an_experts_copy_that_lacks_a_warning_closes_until_it_is_fetched_again() {
+    for is_emergency in [false, true] {
+        let scene = Scene::linked();
+        let (case, expert) = scene.assigned_case(EXAMINED, &[]);
+        let consultations = &scene[B].exchange.consultations;
+        if is_emergency {
+            let finding = Step::Critical { code: String::new(), text: "气胸".into() };
+            ok(consultations.act(&expert, &case, finding));
+            scene.settle_cases();
+        }
+        store_signed_requests(&scene);
+        scene.withdraw_finding();
+        scene.outlast_lease();
+        assert_eq!(scene.lease_opens(&expert), is_emergency, "an emergency does not wait for the holder");
+        scene.report_looks();
+        assert_eq!(scene.why_closed(B, &expert, Purpose::Consultation), Some(Closed::ReportWithdrawn));
+
+        ok(consultations.fetch(&expert, &case, EXAMINED, Arc::new(drop)));
+        store_signed_requests(&scene);
+        scene.outlast_lease();
+        assert!(scene.lease_opens(&expert));
+        scene.report_looks();
+        assert_eq!(scene.why_closed(B, &expert, Purpose::Consultation), None);
+    }
+}
+
+#[test]
+fn an_experts_lease_follows_their_assignment_at_the_holder() {
+    let scene = Scene::linked();
+    let (case, expert) = scene.assigned_case(EXAMINED, &[]);
+    store_signed_requests(&scene);
     scene.outlast_lease();
     assert!(scene.lease_opens(&expert) && !scene.is_unconfirmed(&expert));
     scene.outlast_lease();

@@ -114,8 +114,12 @@ impl Renewals {
     }
 
     async fn decide(&self, look: &Look, disclosure: &Disclosure) -> Result<Decided> {
-        let Some(basis) = &look.basis else { return Ok(Decided::UNDECIDED) };
         let first = &disclosure.request;
+        // No recall reaches this copy, so the answer stands in for one, even in an emergency.
+        if disclosure.watch.is_none() && self.holder.is_finding_withdrawn_since(look.disclosure, &first.study)? {
+            return Ok(Decided::refused(Cause::ReportWithdrawn, Vec::new()));
+        }
+        let Some(basis) = &look.basis else { return Ok(Decided::UNDECIDED) };
         let study = catalogue::study(self.holder.catalogue.view(), look.study.as_str())?;
         let is_erased = self.holder.registrations.has_erasure_decision(look.study.as_str())?;
         // A disclosure that returned after a restore waits for its study to be sent again.
@@ -129,9 +133,6 @@ impl Renewals {
             && let Some(cause) = self.recalls.cause_of_closure(watch, &study).await?
         {
             return Ok(Decided::refused(cause, Vec::new()));
-        }
-        if disclosure.watch.is_none() && self.holder.is_finding_withdrawn_since(look.disclosure, &first.study)? {
-            return Ok(Decided::refused(Cause::ReportWithdrawn, Vec::new()));
         }
         if self.holder.store.may_lack_restrictions() {
             return Ok(Decided::UNDECIDED);

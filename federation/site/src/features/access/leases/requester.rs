@@ -20,6 +20,7 @@ use crate::catalogue::copies::{Authorisation, CopyId, CopyRecord};
 use crate::delivery::{Blocks, Outcome};
 use crate::features::disclosure::WorkingCopies;
 use crate::features::messages::Messages;
+use crate::features::provenance::Cause;
 use crate::features::staff_names::introduce;
 use crate::features::validity::Viewer;
 use crate::retry::retry_on_error;
@@ -323,8 +324,11 @@ impl Leases {
             Reply::Answered(_) | Reply::Rejected => lock(&self.outages).remove(holder),
         };
         let lease = self.lease(key);
+        let is_report_withdrawn =
+            matches!(reply, Reply::Answered(Answer::Refused { cause: Cause::ReportWithdrawn, .. }));
         match &reply {
-            _ if look.basis.is_none() => {}
+            // An emergency heeds only this refusal, after which a fetch opens the copy again with a warning.
+            _ if look.basis.is_none() && !is_report_withdrawn => {}
             Reply::Answered(Answer::Allowed) => lock(&lease.state).confirm(asked_at.plus_ms(LEASE_MS), asked_on),
             Reply::Answered(Answer::Refused { cause, only_for }) => {
                 lock(&lease.state).confirmed_until = UnixMillis::default();

@@ -50,7 +50,7 @@ pub(super) struct Look {
     pub study: Uid,
     pub looker: Looker,
     pub kind: LookKind,
-    /// What the looker's access rests on. `None` in an emergency, where the look is only recorded.
+    /// What the looker's access rests on. `None` in an emergency, where the look never waits.
     pub basis: Option<Basis>,
     /// How long ago the look took place. `None` if it waits for the answer.
     pub delay_s: Option<u64>,
