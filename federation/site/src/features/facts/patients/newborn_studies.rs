@@ -16,9 +16,11 @@ impl Identities {
         if !may_be_borrowed(resolution) {
             return Ok(false);
         }
+        // The study may have left this patient ID, which has the rows and the stated ages.
+        let patient_id = self.stated_patient_id(study).unwrap_or_else(|| resolution.local.clone());
         Ok(resolution.stopped.contains(&UnlinkedReason::Newborn)
-            || self.may_be_stated_childs(&resolution.local, &study.description)?
-            || self.is_infant_under_parent(&resolution.local, &study.description)?)
+            || self.may_be_stated_childs(&patient_id, &study.description)?
+            || self.is_infant_under_parent(&patient_id, &study.description)?)
     }
 
     /// Whether a study's age or birth date is an infant's, and a row has a resident ID number that is a parent's.
