@@ -53,6 +53,7 @@ export const HOME_TEXT = {
   taskPrompt: ['Accept the study or repeat it', '决定互认或重新检查'],
   taskAlert: ['An accepted study has changed', '已互认的检查有变更'],
   taskRecall: ['A fetched study was corrected', '调阅过的检查已更正'],
+  taskRecallWithdrawn: ['A fetched report or its critical finding was withdrawn', '调阅过的报告或其危急值已撤回'],
   taskReferral: ['Answer a referral', '答复转诊'],
   taskReferralNews: ['A referral has news', '转诊有新进展'],
   taskBooking: ['Awaiting the examination', '等待检查'],

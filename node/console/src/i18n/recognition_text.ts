@@ -95,7 +95,7 @@ export const RECOGNITION_TEXT = {
   // Alerts
   recalls: ['Corrections to studies that were fetched here', '已调阅外院检查的更正通知'],
   recallUsers: ['Fetched by', '调阅人'],
-  recallExported: ["It was sent to this hospital's PACS or a workstation. Have it corrected there too.", '该检查曾发送至本院 PACS 或工作站，请通知信息科一并处理。'],
+  recallExported: ["It was downloaded, or sent to this hospital's PACS or a workstation. Have those copies corrected too.", '该检查曾被下载，或发送至本院 PACS、工作站，请通知信息科一并处理。'],
   askAcknowledgeRecall: ['Have the doctors who used this study been told?', '是否已告知使用过该检查的医生？'],
   studyInDoubt: ["The patient's identity is under review: this may be another person's study.", '患者身份待核实：该检查可能属于他人。'],
   alerts: ['Alerts', '互认提醒'],

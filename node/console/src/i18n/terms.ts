@@ -160,8 +160,8 @@ export const TERMS = {
       '该检查未关联到证件号。请更正或转移该检查，或导入正确的对照记录。',
     ],
     newborn: [
-      "The name is a newborn's, or the images or a message from the HIS give a child's age, even under an adult's name. The number may be a parent's, so these studies are kept out of that adult's history. If the patient ID is the child's own, correct the details, and remove the parent's number if it remains. If it is the adult's, move each of the child's studies to its own patient ID. Then check the adult's document, confirm the real name for the rest, and retry the adult's refused messages.",
-      '姓名像新生儿，或图像、HIS 消息中记录的是儿童年龄（此时姓名可能仍是家长的），证件号可能是家长的，以下检查暂不计入证件持有人的历次检查。如该患者号是患儿本人的，请“更正患者信息”；更正后仍在此列出的，再“移除家长证件号”。如该患者号是成人的，请先将患儿的检查逐一“转至其他患者”；其余检查核对本人证件后“确认本名”，再到“HL7 接口”重试其本人被拒收的消息。',
+      "The name is a newborn's, or the images or a message from the HIS give a child's age, even under an adult's name. The number may be a parent's, so these studies are kept out of that adult's history. If the patient ID is the child's own, correct the details, and remove the parent's number if it remains. If it is the adult's, move each of the child's studies to its own patient ID. Then check the adult's document, confirm the real name for the rest, and have an administrator retry the adult's refused messages.",
+      '姓名像新生儿，或图像、HIS 消息中记录的是儿童年龄（此时姓名可能仍是家长的），证件号可能是家长的，以下检查暂不计入证件持有人的历次检查。如该患者号是患儿本人的，请“更正患者信息”；更正后仍在此列出的，再“移除家长证件号”。如该患者号是成人的，请先将患儿的检查逐一“转至其他患者”；其余检查核对本人证件后“确认本名”，再请管理员在“HL7 接口”中重试其本人被拒收的消息。',
     ],
     'invalid-identifier': [
       'The number links nothing. Load the right one, or confirm it if the document has it.',

@@ -33,9 +33,15 @@ export function FilmDialog({ study, title, onClose }: Props): ReactNode {
   const cautions = useQuery({ queryKey: ['film-cautions', study], queryFn: () => call(api.GET('/film-cautions', { params: { query: { study } } })), gcTime: 0 });
   const canIssue = portal?.enabled && cautions.data !== undefined;
 
+  /** The dialog may have been open for long, so the cautions are read again before the sheet is handed over. */
+  async function show(link: Schema['IssuedLink']): Promise<void> {
+    await cautions.refetch();
+    setIssued(link);
+  }
+
   async function issue({ days, sensitive_reason }: Schema['NewFilm']): Promise<void> {
     try {
-      setIssued(await call(api.POST('/films', { body: { study, days, sensitive_reason } })));
+      await show(await call(api.POST('/films', { body: { study, days, sensitive_reason } })));
     } catch (error) {
       if (problemOf(error).code === 'portal.sensitive') setSensitive(true);
       throw error;
@@ -45,7 +51,12 @@ export function FilmDialog({ study, title, onClose }: Props): ReactNode {
 
   return (
     <Dialog title={`${t('films')} · ${title}`} width={800} onClose={onClose}>
-      {issued ? <Sheet issued={issued} onDone={() => setIssued(undefined)} /> : (
+      {issued ? (
+        <div className="stack">
+          <Cautions reasons={cautions.data ?? []} />
+          <Sheet issued={issued} onDone={() => setIssued(undefined)} />
+        </div>
+      ) : (
         <div className="stack">
           <PortalNote />
           {portal?.enabled && <Loaded query={cautions}>{reasons => <Cautions reasons={reasons} />}</Loaded>}
@@ -55,7 +66,7 @@ export function FilmDialog({ study, title, onClose }: Props): ReactNode {
               {isSensitive && <Field name="sensitive_reason" label="filmSensitive" extra={t('filmSensitiveHelp')} required><Input autoFocus /></Field>}
             </ActionForm>
           )}
-          {query.data?.length !== 0 && <LinkTable query={query} onReissued={canIssue ? setIssued : undefined} />}
+          {query.data?.length !== 0 && <LinkTable query={query} onReissued={canIssue ? link => void show(link) : undefined} />}
         </div>
       )}
     </Dialog>

@@ -136,9 +136,10 @@ function useRecallWork(): Work {
   const [{ t, term }, query] = [useText(), useRecalls()];
   const tasks = query.data?.map((it): Task => {
     const [subject, detail] = [joined(formatName(it.patient_name), plainId(it.patient ?? '')), joined(formatDate(it.study_date), it.examination, it.holder_name)];
+    const title = t(it.cause === 'report-withdrawn' ? 'taskRecallWithdrawn' : 'taskRecall');
     const acknowledge = () => call(api.POST('/recalls/{id}/acknowledgement', { params: { path: { id: it.id } } }));
     const dialog = (close: () => void) => (
-      <FormDialog title={t('taskRecall')} submit="acknowledge" action={() => acknowledge().then(close)} onCancel={close}>
+      <FormDialog title={title} submit="acknowledge" action={() => acknowledge().then(close)} onCancel={close}>
         <div className="stack tight form-note">
           <p className="statement">{subject}</p>
           <p>{detail}</p>
@@ -149,7 +150,7 @@ function useRecallWork(): Work {
         </div>
       </FormDialog>
     );
-    return { id: it.id, rank: 'urgent', title: t('taskRecall'), subject, detail, since: it.time, open: { dialog } };
+    return { id: it.id, rank: 'urgent', title, subject, detail, since: it.time, open: { dialog } };
   });
   return { query, tasks };
 }

@@ -20,6 +20,9 @@ const INFANT_MONTHS = 24;
 /** An identifier without its kind, and a patient ID without its issuer. */
 export const plainId = (identifier: string) => identifier.replace(/^(hospital:[^/]*\/|[a-z-]+:)/, '');
 
+/** Whether the node made up the identifier for one study, so that it means nothing to a reader. */
+const isStudysOwn = (identifier: string): boolean => plainId(identifier).startsWith('?study/');
+
 export function usePersonText() {
   const { t, term } = useText();
   function ageOf(birthDate: string) {
@@ -69,7 +72,7 @@ export function PatientBanner({ patient, own, statements, children }: Props) {
       <section className="patient-banner" aria-label={t('patientDetails')}>
         <h2>{formatName(person.name) || (own && <span className="muted">{t('patientUnnamed')}</span>)}</h2>
         <strong>{sexAndAge(person)}</strong>
-        <span className="muted">{plainId(patient)}</span>
+        {!isStudysOwn(patient) && <span className="muted">{plainId(patient)}</span>}
         {!own?.name && agreeing && <span className="tag caution">{t('patientNamedBy', { site: agreeing.siteName })}</span>}
         {children}
       </section>
