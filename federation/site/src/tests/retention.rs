@@ -2,10 +2,13 @@
 
 use std::sync::Arc;
 
+use tessera_clinical::consultation::Service;
 use tessera_policy::{Role, VisibilityClass};
 use tessera_storage::engine::Batch;
 
-use super::harness::{A, B, Node, START, World, error_code, identifier, image_of, ok, ready};
+use super::consultations::new_case;
+use super::consultations::referrals::letter;
+use super::harness::{A, B, EXAMINED, Node, START, World, error_code, identifier, image_of, ok, ready};
 use crate::DAY_MS;
 use crate::catalogue::{self, Description, StudyRecord, quarantine};
 use crate::features::accounts::NewAccount;
@@ -101,6 +104,23 @@ fn the_period_runs_from_the_persons_last_visit() {
     world.executor.advance(16 * 366 * DAY_MS);
     world.commit_times(2);
     assert_eq!(due(node, 15), [1, 2, 3, 4, 5, 6, 7, 8, 9, 17], "all but the inpatient's");
+}
+
+#[test]
+fn a_recent_case_or_referral_keeps_all_of_its_patients_studies() {
+    let world = World::with_assessed_study();
+    world.assigned_case(EXAMINED, &[]);
+    let node = &world[A];
+    for (study, patient) in [(1, 1), (2, 1), (3, 2), (4, 3)] {
+        examine(node, study, patient, OLD);
+    }
+    world.register(A);
+    assert_eq!(due(node, 15), [1, 2, 3, 4]);
+    ok(node.exchange.consultations.request(&node.caller(), new_case("1.5.2", Service::Hosted)));
+    let mut referral = letter("hospital-b", &[]);
+    referral.enclosure.patient = typed(2);
+    ok(node.exchange.referrals.refer(&node.physician(), referral));
+    assert_eq!(due(node, 15), [4]);
 }
 
 #[test]

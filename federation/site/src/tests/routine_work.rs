@@ -157,7 +157,7 @@ fn costs(patients: u32) -> Vec<(&'static str, usize)> {
     clear(&world[B], &["PENDING_RECEIPTS"]);
     let world = start(world);
     let (a, b, caller) = (&world[A], &world[B], doctor(&world[B], NEW));
-    let events: [(&str, &dyn Fn()); 19] = [
+    let events: [(&str, &dyn Fn()); 21] = [
         ("an idle hour", &|| pass(&world, HOUR_MS)),
         ("ledger entries", &|| world.commit_filler(10)),
         ("a visit", &|| visit(b, NEW)),
@@ -179,6 +179,8 @@ fn costs(patients: u32) -> Vec<(&'static str, usize)> {
         ("a patient's gist", &|| drop(crate::internal::patient_gist(b, &caller, &identifier(&typed(NEW))).unwrap())),
         ("pending prompts", &|| assert!(ok(b.feeds.follow_up.pending_prompts(&caller)).is_empty())),
         ("pending referrals", &|| assert_eq!(b.exchange.referrals.pending(&caller).unwrap(), 1)),
+        ("a deletion plan", &|| [a, b].iter().for_each(|node| assert_eq!(node.preview(15).items, 0))),
+        ("forgetting what was declined", &|| (0..2).for_each(|_| ok(a.retention.forget_declined()))),
         ("open alerts", &|| assert!(ok(b.recognition.alerts.open(&caller)).is_empty())),
     ];
     let reads = || a.host.disk.reads() + b.host.disk.reads();

@@ -245,3 +245,23 @@ fn a_correction_keeps_the_original_and_reaches_other_hospitals_without_counting_
     let refusals = ["02", "03", "04", "05", "07", "08"].map(|it| error_code(correct(&world, &raised, Some(it))));
     assert_eq!(refusals[4..], [None, Some("recognition.already_decided")]);
 }
+
+#[test]
+fn evidence_is_deleted_after_the_period_whether_a_decision_or_its_correction_kept_it() {
+    let later = |world: &World, years: u64| {
+        world.executor.advance(years * 366 * crate::DAY_MS);
+        world.commit_times(2);
+    };
+    for first_reason in [None, Some("01")] {
+        let world = World::with_assessed_study();
+        let raised = prompt(&world, B);
+        fetch(&world, B, &raised);
+        decide(&world, B, &raised, first_reason).map(drop).unwrap();
+        correct(&world, &raised, None).unwrap();
+        world[B].add_approvers();
+        later(&world, 14);
+        assert_eq!(world[B].preview(15).items, 0, "{first_reason:?}");
+        later(&world, 2);
+        assert_eq!(world[B].carry_out(&world[B].preview(15)), (1, 0), "{first_reason:?}");
+    }
+}

@@ -66,7 +66,7 @@ tables! {
     /// Prompt: its patient, the offered studies, the first decision and its alerts.
     pub(crate) PROMPTS: Table<RecognitionId, Prompt> {
         number: Prefix::Prompts, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
-        indexes: [ALERTING, BY_IDENTITY],
+        indexes: [ALERTING, BY_IDENTITY, super::uses::USES],
         owner: Patient, restore: Backup, correction: Checked, deletion: Never("it belongs to the medical record"),
     }
     /// Identifier: the patient's prompts.

@@ -25,6 +25,7 @@ mod outlet;
 mod raising;
 mod recent;
 mod retraction;
+mod uses;
 
 use strum::{IntoStaticStr, VariantNames};
 
@@ -44,6 +45,7 @@ pub use newer::NewestStudy;
 pub(crate) use outcome::PROMPT_OUTCOMES;
 pub(crate) use outcome::{Performed, corrections};
 pub(crate) use outlet::DecisionOutlet;
+pub(crate) use uses::PromptUse;
 
 pub use crate::features::history::prompt::{Alert, AlertKind, Decision, OrderedItem, PriorStudy, Prompt};
 pub use crate::features::history::recognitions::RecordedDecision;

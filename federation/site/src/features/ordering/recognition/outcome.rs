@@ -37,7 +37,8 @@ pub(crate) struct Performed {
 tables! {
     /// Prompt: the corrections of its decision, and the studies that performed its examination.
     pub(crate) PROMPT_OUTCOMES: Table<RecognitionId, Outcome> {
-        number: 292, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen, indexes: [],
+        number: 292, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
+        indexes: [super::uses::CORRECTED_USES],
         owner: Patient, restore: Backup, correction: Follows, deletion: Never("it belongs to the medical record"),
     }
 }

@@ -21,9 +21,6 @@ use crate::{Caller, DAY_MS, Result, message};
 
 /// Until then, a restored requester can get the record back from here.
 const KEPT_MS: u64 = 30 * DAY_MS;
-/// Older cases are looked at on one day in [`FULL_PASS_DAYS`].
-const RECENT_MS: u64 = 60 * DAY_MS;
-const FULL_PASS_DAYS: u64 = 30;
 const START_PAUSE: Duration = Duration::from_secs(3_600);
 
 tables! {
@@ -72,10 +69,20 @@ impl Retention {
     }
 
     fn declined(&self, first: u64) -> Result<Vec<ConsultationId>> {
-        let now = self.clock.lower_bound().0;
-        let since = if (now / DAY_MS).is_multiple_of(FULL_PASS_DAYS) { 0 } else { now.saturating_sub(RECENT_MS) };
-        let mut ids = self.cases.select_foreign(UnixMillis(since), |it| self.is_needless_case(it, first))?;
-        self.cases.for_each_referral(|it| ids.extend(self.is_needless_referral(&it, first).then(|| it.id())))?;
+        let sites = self.audit.config.site_ids();
+        let mut ids = Vec::new();
+        for case in self.cases.needless_to(&sites)? {
+            let case = case?;
+            if self.is_needless_case(&case, first) {
+                ids.push(case.id());
+            }
+        }
+        for referral in self.cases.unaccepted_referrals(&sites)? {
+            let referral = referral?;
+            if self.is_needless_referral(&referral, first) {
+                ids.push(referral.id());
+            }
+        }
         Ok(ids)
     }
 

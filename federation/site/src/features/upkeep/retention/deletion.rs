@@ -10,7 +10,7 @@ use tessera_storage::engine::Batch;
 
 use super::holds::LEGAL_HOLDS;
 use super::plans::DELETION_PLANS;
-use super::survey::{Survey, Verdict};
+use super::survey::Verdict;
 use super::{Item, Listed, Plan, PlanState, Retention};
 use crate::catalogue::{self, evidence, removal};
 use crate::features::audit::Action;
@@ -41,18 +41,18 @@ impl Retention {
             if self.require_all_holds().is_err() {
                 return Ok(Round::Retry);
             }
-            let (survey, listed) = (Arc::new(self.offload(Self::survey).await?), self.listed(&plan)?);
+            let listed = self.listed(&plan)?;
             let caller = Caller {
                 user: plan.approvers.last().cloned().unwrap_or_default(),
                 ..Caller::anonymous(plan.site.clone())
             };
-            while self.step(&caller, &plan.id, &listed, &survey).await? {}
+            while self.step(&caller, &plan.id, &listed).await? {}
         }
         Ok(Round::Done)
     }
 
     /// Deletes or spares a plan's next item, and returns whether to go on.
-    async fn step(self: &Arc<Self>, caller: &Caller, id: &str, all: &[Listed], survey: &Arc<Survey>) -> Result<bool> {
+    async fn step(self: &Arc<Self>, caller: &Caller, id: &str, all: &[Listed]) -> Result<bool> {
         let _changing = self.changing.lock().await;
         let plan = self.plan(caller, id)?;
         let save = |plan: Plan| DELETION_PLANS.write(&self.store, id, &plan);
@@ -61,8 +61,9 @@ impl Retention {
             None => return save(Plan { state: PlanState::Done, ..plan }).map(|_| false),
             Some(listed) => listed,
         };
-        let (survey, approved, item) = (survey.clone(), plan.clone(), listed.clone());
-        if let Some(changed_ms) = self.offload(move |this| this.recheck(&survey, &approved, &item)).await? {
+        let approved = plan.clone();
+        let item = listed.clone();
+        if let Some(changed_ms) = self.offload(move |this| this.recheck(&approved, &item)).await? {
             let what = match &listed.item {
                 Item::Evidence(uid, _) => message!("evidence copy of {uid}"),
                 Item::Case(id) => message!("consultation {id}"),
@@ -86,10 +87,10 @@ impl Retention {
     }
 
     /// When an item last changed, if it is still due and is what the approvers saw.
-    fn recheck(&self, survey: &Survey, plan: &Plan, listed: &Listed) -> Result<Option<u64>> {
+    fn recheck(&self, plan: &Plan, listed: &Listed) -> Result<Option<u64>> {
         self.require_all_holds()?;
         let (changed_ms, holds) = (self.changed_ms(&listed.item)?, LEGAL_HOLDS.all(&self.store)?);
-        let verdict = self.judge(survey, &holds, (&plan.site, plan.years), listed.item.clone())?;
+        let verdict = self.judge(&holds, (&plan.site, plan.years), listed.item.clone())?;
         let is_same =
             matches!(verdict, Verdict::Due(now) if now.patients == listed.patients && now.bytes == listed.bytes);
         // A case that stays needs its images.
@@ -157,16 +158,15 @@ impl Retention {
             return Ok(Round::Retry);
         }
         outstanding.sort_by(|one, other| one.item.cmp(&other.item));
-        let survey = Arc::new(self.offload(Self::survey).await?);
         for deletion in outstanding {
-            let (_changing, survey) = (self.changing.lock().await, survey.clone());
-            self.offload(move |this| this.delete_unless_held(&survey, &deletion)).await?;
+            let _changing = self.changing.lock().await;
+            self.offload(move |this| this.delete_unless_held(&deletion)).await?;
         }
         Ok(Round::Done)
     }
 
-    fn delete_unless_held(&self, survey: &Survey, deletion: &Deletion) -> Result<()> {
-        let ties = self.ties(survey, &deletion.item)?.unwrap_or_default();
+    fn delete_unless_held(&self, deletion: &Deletion) -> Result<()> {
+        let ties = self.ties(&deletion.item)?.unwrap_or_default();
         if self.covering(&LEGAL_HOLDS.all(&self.store)?, &ties)?.is_none() && self.delete(deletion, Batch::new())? {
             tracing::info!(plan = deletion.plan, "deleted again what a restore had brought back");
         }

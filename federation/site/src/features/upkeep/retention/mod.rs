@@ -8,6 +8,7 @@ mod declined;
 mod deletion;
 mod holds;
 mod plans;
+mod selection;
 mod survey;
 
 use std::sync::{Arc, Weak};

@@ -7,11 +7,8 @@ use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::Role;
 use tessera_storage::engine::Batch;
 
-use super::holds::LEGAL_HOLDS;
-use super::survey::Verdict;
 use super::{INPATIENT_YEARS, Item, Listed, OUTPATIENT_YEARS, Retention, RetentionError, YEARS_MAX};
 use crate::catalogue::quarantine::Justification;
-use crate::catalogue::removal;
 use crate::features::audit::{Action, Concerning};
 use crate::features::deletions::DELETIONS;
 use crate::store::moving::moves;
@@ -48,7 +45,6 @@ moves! {
     }
 }
 
-const ITEMS_MAX: usize = 10_000;
 const APPROVALS: usize = 2;
 const APPROVED_WITHIN_MS: u64 = 7 * DAY_MS;
 
@@ -129,31 +125,6 @@ impl Retention {
 
     fn has_lapsed(&self, plan: &Plan) -> bool {
         plan.approvers.len() < APPROVALS && self.clock.now().0.abs_diff(plan.at.0) > APPROVED_WITHIN_MS
-    }
-
-    fn select(&self, plan: &mut Plan) -> Result<Vec<Listed>> {
-        let (survey, holds, mut listed) = (self.survey()?, LEGAL_HOLDS.all(&self.store)?, Vec::new());
-        let (mut page, mut from, until) =
-            (Vec::from_iter(survey.items()), Vec::new(), self.cutoff(plan.years).to_string());
-        loop {
-            for item in page {
-                match self.judge(&survey, &holds, (&plan.site, plan.years), item)? {
-                    Verdict::Due(_) if listed.len() == ITEMS_MAX => plan.has_more = true,
-                    Verdict::Due(it) => listed.push(it),
-                    Verdict::Held => plan.held += 1,
-                    Verdict::InUse => plan.in_use += 1,
-                    Verdict::NotDue => {}
-                }
-            }
-            page = removal::next_dated_before(self.catalogue.view(), &until, &mut from)?
-                .into_iter()
-                .map(Item::Study)
-                .collect();
-            if page.is_empty() || plan.has_more {
-                (plan.items, plan.bytes) = (listed.len() as u32, listed.iter().map(|it| it.bytes).sum());
-                return Ok(listed);
-            }
-        }
     }
 
     async fn save(&self, caller: &Caller, verb: &str, plan: Plan, mut batch: Batch) -> Result<Plan> {

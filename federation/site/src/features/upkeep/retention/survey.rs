@@ -1,11 +1,10 @@
 //! Works out whose each study, case, referral and evidence copy is, and whether their retention period has ended.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use tessera_clinical::Day;
 use tessera_consensus::SiteId;
-use tessera_consensus::wire::encode;
 use tessera_policy::Identifier;
 
 use super::{Hold, INPATIENT_YEARS, Item, Retention};
@@ -17,8 +16,7 @@ use crate::features::consultation::referrals::wire::Referral;
 use crate::features::encounter_book::LAST_VISITS;
 use crate::features::identity::PatientOrders;
 use crate::features::pacs;
-use crate::features::recognition::{PROMPTS, corrections};
-use crate::store::Store;
+use crate::features::recognition::PromptUse;
 use crate::{DAY_MS, Result};
 
 /// Identifiers of one person that are followed. Nothing is deleted of a person with more.
@@ -62,16 +60,6 @@ pub(super) enum Verdict {
     InUse,
 }
 
-/// What only a pass over all cases, referrals and recognition prompts shows.
-#[derive(Default)]
-pub(super) struct Survey {
-    /// By the hash of an identifier. A collision only keeps something longer.
-    last_uses: BTreeMap<u64, u32>,
-    evidence: BTreeMap<Item, Ties>,
-    /// The cases and referrals.
-    records: Vec<Item>,
-}
-
 fn number(day: Day) -> u32 {
     day.compact().parse().unwrap_or(u32::MAX)
 }
@@ -89,56 +77,86 @@ fn date_of(study: &StudyRecord) -> u32 {
     credible.unwrap_or_else(|| date_at(study.last_received_ms).max(stated.unwrap_or(0)))
 }
 
-impl Survey {
-    /// The evidence copies, then the cases and referrals.
-    pub fn items(&self) -> impl Iterator<Item = Item> {
-        self.evidence.keys().cloned().chain(self.records.iter().cloned())
-    }
-
-    fn add(&mut self, store: &Store, user: &Ties, evidence: impl IntoIterator<Item = (String, CopyId)>) {
-        for patient in &user.patients {
-            let last = self.last_uses.entry(store.vault().name_hash(&encode(patient))).or_default();
-            *last = user.last_use.max(*last);
-        }
-        for (study, copy) in evidence {
-            let ties = self.evidence.entry(Item::Evidence(study.clone(), copy)).or_default();
-            ties.sites.extend(user.sites.iter().cloned());
-            ties.patients.extend(user.patients.iter().cloned());
-            ties.studies.extend(user.studies.iter().cloned().chain([study]));
-            ties.cases.extend(user.cases.iter().cloned());
-            ties.is_outside |= user.is_outside;
-            ties.is_in_use |= user.is_in_use;
-            ties.last_use = ties.last_use.max(user.last_use);
-        }
+impl Ties {
+    /// Adds a case or a prompt that rests on the same evidence copy.
+    fn include(&mut self, user: Self) {
+        self.sites.extend(user.sites);
+        self.patients.extend(user.patients);
+        self.studies.extend(user.studies);
+        self.cases.extend(user.cases);
+        self.is_outside |= user.is_outside;
+        self.is_in_use |= user.is_in_use;
+        self.last_use = self.last_use.max(user.last_use);
     }
 }
 
+fn ties_of_prompt(PromptUse { prompt, decisions }: &PromptUse) -> Ties {
+    Ties {
+        sites: [prompt.site.clone()].into(),
+        patients: prompt.identifiers.iter().chain([&prompt.patient]).cloned().collect(),
+        last_use: date_at(decisions.last().map_or(prompt.at, |decision| decision.at).0),
+        ..Ties::default()
+    }
+}
+
+pub(super) fn evidence_of_prompt(prompt: &PromptUse) -> Vec<Item> {
+    let kept = prompt.decisions.iter().filter(|decision| decision.evidence.is_some());
+    kept.map(|decision| Item::Evidence(decision.study.uid.to_string(), decision.study.copy())).collect()
+}
+
 impl Retention {
-    /// It blocks for long.
-    pub(super) fn survey(&self) -> Result<Survey> {
-        let mut survey = Survey::default();
-        self.cases.for_each(|case| {
-            let pins = self.cases.pins_of(&case.id())?.into_iter().map(|it| it.promise.reading);
-            let kept = case.evidence().chain(pins.map(|it| (it.study.clone(), it.pin())));
-            survey.add(&self.store, &self.ties_of_case(case), kept);
-            survey.records.push(Item::Case(case.id()));
-            Ok(())
-        })?;
-        self.cases.for_each_referral(|referral| {
-            survey.add(&self.store, &self.ties_of_referral(&referral), []);
-            survey.records.push(Item::Referral(referral.id()));
-        })?;
-        for prompt in PROMPTS.scan(&self.store) {
-            let prompt = prompt?;
-            let later = corrections(&self.store, &prompt.id)?;
-            let decisions = Vec::from_iter(prompt.decision.iter().chain(&later));
-            let last_use = date_at(decisions.last().map_or(prompt.at, |it| it.at).0);
-            let kept = decisions.iter().filter(|it| it.evidence.is_some());
-            let patients = prompt.identifiers.iter().chain([&prompt.patient]).cloned().collect();
-            let ties = Ties { sites: [prompt.site.clone()].into(), patients, last_use, ..Ties::default() };
-            survey.add(&self.store, &ties, kept.map(|it| (it.study.uid.to_string(), it.study.copy())));
+    /// The evidence copies that a case's reports rest on, and the pins that are kept for its readers.
+    pub(super) fn evidence_of_case(&self, case: &Case) -> Result<Vec<Item>> {
+        let readings = self.cases.pins_of(&case.id())?.into_iter().map(|pin| pin.promise.reading);
+        let pins = readings.map(|reading| (reading.study.clone(), reading.pin()));
+        Ok(case.evidence().chain(pins).map(|(study, copy)| Item::Evidence(study, copy)).collect())
+    }
+
+    /// `None` if the copy is not here, or no case or prompt rests on it.
+    fn ties_of_evidence(&self, study: &str, copy: &CopyId) -> Result<Option<Ties>> {
+        let item = Item::Evidence(study.to_owned(), copy.clone());
+        let mut users = Vec::new();
+        for case in self.cases.resting_on(study)? {
+            if self.evidence_of_case(&case)?.contains(&item) {
+                users.push(self.ties_of_case(&case));
+            }
         }
-        Ok(survey)
+        for prompt in PromptUse::resting_on(&self.store, study)? {
+            if evidence_of_prompt(&prompt).contains(&item) {
+                users.push(ties_of_prompt(&prompt));
+            }
+        }
+        let objects = evidence::objects(self.catalogue.view(), study, copy)?;
+        let Some(fetched_ms) = objects.iter().map(|object| object.receipt.received_ms).max() else { return Ok(None) };
+        if users.is_empty() {
+            return Ok(None);
+        }
+        let mut ties = Ties {
+            studies: [study.to_owned()].into(),
+            last_use: date_at(fetched_ms),
+            bytes: objects.iter().map(|object| object.size).sum(),
+            ..Ties::default()
+        };
+        for user in users {
+            ties.include(user);
+        }
+        Ok(Some(ties))
+    }
+
+    /// The date of the last case, referral or recognition prompt under an identifier; 0 if there is none.
+    fn last_use(&self, patient: &Identifier) -> Result<u32> {
+        let cases = self.cases.naming(patient)?.map(|found| found.map(|case| self.ties_of_case(&case)));
+        let referrals = self.cases.referrals_of(std::slice::from_ref(patient))?;
+        let referrals = referrals.iter().map(|referral| Ok(self.ties_of_referral(referral)));
+        let prompts = PromptUse::naming(&self.store, patient)?.map(|found| found.map(|prompt| ties_of_prompt(&prompt)));
+        let mut last_use = 0;
+        for ties in cases.chain(referrals).chain(prompts) {
+            let ties = ties?;
+            if ties.patients.contains(patient) {
+                last_use = last_use.max(ties.last_use);
+            }
+        }
+        Ok(last_use)
     }
 
     /// These identifiers with all that crosswalk rows join to them, even rows that the images contradict.
@@ -223,20 +241,14 @@ impl Retention {
     }
 
     /// `None` if the item is not here.
-    pub(super) fn ties(&self, survey: &Survey, item: &Item) -> Result<Option<Ties>> {
+    pub(super) fn ties(&self, item: &Item) -> Result<Option<Ties>> {
         let view = self.catalogue.view();
         match item {
             Item::Study(uid) if removal::is_emptied(view, uid)? => Ok(None),
             Item::Study(uid) => catalogue::study(view, uid)?.map(|it| self.ties_of_study(&it)).transpose(),
             Item::Case(id) => Ok(self.cases.get(id)?.map(|it| self.ties_of_case(&it))),
             Item::Referral(id) => Ok(self.cases.referral(id)?.map(|it| self.ties_of_referral(&it))),
-            Item::Evidence(study, copy) => {
-                let objects = evidence::objects(view, study, copy)?;
-                // Whoever has relied on it since the survey has fetched it again.
-                let fetched = objects.iter().map(|it| date_at(it.receipt.received_ms)).max();
-                let (known, bytes) = (survey.evidence.get(item).cloned(), objects.iter().map(|it| it.size).sum());
-                Ok(known.zip(fetched).map(|(it, fetched)| Ties { last_use: it.last_use.max(fetched), bytes, ..it }))
-            }
+            Item::Evidence(study, copy) => self.ties_of_evidence(study, copy),
         }
     }
 
@@ -246,11 +258,11 @@ impl Retention {
     }
 
     /// The date of a person's last visit, and whether they were ever an inpatient.
-    fn last_visit(&self, survey: &Survey, person: &BTreeSet<Identifier>) -> Result<(u32, bool)> {
+    fn last_visit(&self, person: &BTreeSet<Identifier>) -> Result<(u32, bool)> {
         let (mut dates, mut is_inpatient) = (Vec::new(), false);
         for identifier in person {
             dates.extend(self.identities.studies_of(identifier)?.iter().map(date_of));
-            dates.extend(survey.last_uses.get(&self.store.vault().name_hash(&encode(identifier))));
+            dates.push(self.last_use(identifier)?);
             dates.extend((!self.orders.patients_under(identifier).is_empty()).then_some(u32::MAX));
             for as_inpatient in [false, true] {
                 let visit = LAST_VISITS.get(&self.store, &(identifier.clone(), as_inpatient))?;
@@ -262,20 +274,14 @@ impl Retention {
     }
 
     /// Whether a site may delete an item that it keeps for `years`.
-    pub(super) fn judge(
-        &self,
-        survey: &Survey,
-        holds: &[Hold],
-        (site, years): (&SiteId, u16),
-        item: Item,
-    ) -> Result<Verdict> {
+    pub(super) fn judge(&self, holds: &[Hold], (site, years): (&SiteId, u16), item: Item) -> Result<Verdict> {
         let Some(ties) =
-            self.ties(survey, &item)?.filter(|it| it.sites.first() == Some(site) && it.last_use < self.cutoff(years))
+            self.ties(&item)?.filter(|it| it.sites.first() == Some(site) && it.last_use < self.cutoff(years))
         else {
             return Ok(Verdict::NotDue);
         };
         let person = self.person(ties.patients.iter().cloned())?;
-        let (visited, is_inpatient) = self.last_visit(survey, &person)?;
+        let (visited, is_inpatient) = self.last_visit(&person)?;
         let last_visit = visited.max(ties.last_use);
         Ok(if last_visit >= self.cutoff(if is_inpatient { years.max(INPATIENT_YEARS) } else { years }) {
             Verdict::NotDue

@@ -15,7 +15,8 @@ const LATE_REPLY_MS: u64 = DAY_MS;
 
 impl Case {
     /// From when a party has no more need of the case. `None` while it takes part, and for good once it has reported,
-    /// audited, raised a critical finding or been a meeting's guest.
+    /// audited, raised a critical finding or been a meeting's guest. The index of the cases' uses stores this
+    /// result, so rename that index if the rule changes.
     pub(crate) fn needless_from(&self, is_party: impl Fn(&Person) -> bool) -> Option<UnixMillis> {
         let state = &self.state;
         if state.reports.iter().any(|it| is_party(&it.author)) || state.critical.iter().any(|it| is_party(&it.by)) {

@@ -31,18 +31,18 @@ use crate::{Caller, Result, SiteError, lock};
 /// A site, and a user's name in lower case.
 pub(crate) type ExpertKey = (SiteId, String);
 
-const ALL: &[u8] = b"all";
+pub(super) const ALL: &[u8] = b"all";
 /// Covers the difference between the clocks that date two sites' entries.
 const OVERLAP_MS: u64 = 5 * 60_000;
 
-static BY_RECENCY: Ordered<Record> =
+pub(super) static BY_RECENCY: Ordered<Record> =
     Ordered { name: "recency", terms: |_| vec![ALL.to_vec()], position: |it| !it.last_request_or_report().0 };
 
 tables! {
     /// Case: its log, with the request and every report.
     pub(crate) CONSULTATIONS: Table<ConsultationId, Record> {
         number: Prefix::Consultations, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen,
-        indexes: [BY_RECENCY], owner: Case, restore: Recovered, correction: Follows,
+        indexes: [BY_RECENCY, super::uses::USES], owner: Case, restore: Recovered, correction: Follows,
         deletion: With(|id: &ConsultationId| [id]),
     }
     /// Case: that it is open, or needs attention.
@@ -243,24 +243,6 @@ impl CaseBook {
             }
         }
         Ok(())
-    }
-
-    /// Those of other nodes' cases that are wanted, and were requested or reported since a time. It blocks.
-    pub(crate) fn select_foreign(
-        &self,
-        since: UnixMillis,
-        is_wanted: impl Fn(&Case) -> bool,
-    ) -> Result<Vec<ConsultationId>> {
-        let mut ids = Vec::new();
-        for found in CONSULTATIONS.ordered(&self.store, &BY_RECENCY, vec![ALL.to_vec()], None)? {
-            let (_, record) = found?;
-            if record.last_request_or_report() < since {
-                break;
-            }
-            let state = if record.is_own { None } else { CaseState::of(record.entries(), |_, _, _| {}) };
-            ids.extend(state.map(|state| Case { state, record }).filter(&is_wanted).map(|it| it.id()));
-        }
-        Ok(ids)
     }
 
     pub(crate) fn is_active(&self, id: &ConsultationId) -> bool {

@@ -16,4 +16,5 @@ mod siblings;
 pub(super) mod state;
 mod stored;
 mod unread;
+mod uses;
 pub(super) mod writer;

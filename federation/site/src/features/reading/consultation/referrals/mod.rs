@@ -19,6 +19,7 @@ pub(crate) mod results;
 mod screening;
 mod state;
 mod steps;
+mod uses;
 mod watch;
 pub mod wire;
 
@@ -66,7 +67,7 @@ tables! {
     /// Referral: its letter, and what both hospitals have added.
     pub(crate) REFERRALS: Table<ConsultationId, Referral> {
         number: Prefix::Referrals, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen,
-        indexes: [watch::BY_STUDY, watch::BY_PATIENT, watch::SHARING, PENDING, BY_SLOT, BOOKED],
+        indexes: [watch::BY_STUDY, watch::BY_PATIENT, watch::SHARING, PENDING, BY_SLOT, BOOKED, uses::OLDEST],
         owner: Referral, restore: Recovered, correction: Follows, deletion: With(|referral: &Referral| [referral.id()]),
     }
     /// Referral: that it is open, unseen or recently changed.

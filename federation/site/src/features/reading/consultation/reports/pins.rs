@@ -158,6 +158,12 @@ pub(crate) struct Pinned {
     pub served: Option<UnixMillis>,
 }
 
+pub(crate) static PINS_BY_STUDY: Ordered<Vec<Pinned>> = Ordered {
+    name: "study",
+    terms: |pins| pins.iter().map(|pin| pin.promise.reading.study.clone().into_bytes()).collect(),
+    position: |_| 0,
+};
+
 tables! {
     /// Evidence copy: the holder's signed pin, and whether the images are here.
     pub(crate) ENTRUSTED_EVIDENCE: Table<CopyId, Entrusted> {
@@ -172,7 +178,7 @@ tables! {
     }
     /// Case: the versions of own studies that are kept for its readers, and until when.
     pub(crate) EVIDENCE_PINS: Table<ConsultationId, Vec<Pinned>> {
-        number: 623, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
+        number: 623, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [PINS_BY_STUDY],
         owner: Case, restore: Awaited, correction: Kept, deletion: With(|id: &ConsultationId| [id]),
     }
 }
