@@ -257,7 +257,7 @@ pub trait Engine: View + 'static {
         Ok(())
     }
 
-    /// Rewrites the engine's files, so that none of them holds a deleted or overwritten value. Blocks for long.
+    /// Rewrites the files that hold a deleted or overwritten value. Reads all files to find them, so it blocks for long.
     fn purge(&self) -> Result<(), EngineError> {
         Ok(())
     }

@@ -20,6 +20,7 @@
 //! Not here: column families per caller, merge operators, TTL. Tables are fixed at open.
 
 mod history;
+mod purge;
 mod read_only;
 mod replication;
 
@@ -32,9 +33,8 @@ use std::time::Duration;
 
 use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{
-    BlockBasedIndexType, BlockBasedOptions, BottommostLevelCompaction, Cache, ColumnFamily, ColumnFamilyDescriptor,
-    CompactOptions, DB, DBCompressionType, DBRawIterator, DBRecoveryMode, Options, ReadOptions, SnapshotWithThreadMode,
-    WriteBatch,
+    BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBCompressionType,
+    DBRawIterator, DBRecoveryMode, LogLevel, Options, ReadOptions, SnapshotWithThreadMode, WriteBatch,
 };
 use self_cell::self_cell;
 
@@ -75,8 +75,12 @@ const SMALL_BATCH_BYTES: u64 = 64 * 1024;
 /// Compaction and flush threads: a small machine serves DICOM at the same time.
 const BACKGROUND_JOBS: i32 = 2;
 
-/// Within this a file is written anew, without what was deleted: it must not lie there for years where little is written.
-const TIDIED_S: u64 = 30 * 86_400;
+/// The size at which a compaction begins the next table file.
+const TABLE_FILE_BYTES: u64 = 64 * 1024 * 1024;
+/// A table file overlaps about this many files of the next level, so a purge rewrites that many for one dead row.
+const COMPACTION_FILES_MAX: u64 = 4;
+/// A larger manifest is replaced, unless the list of files itself needs more. Every opening and checkpoint reads all of it.
+const MANIFEST_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// A file in which half of so many neighbouring changes are deletions is written anew at once.
 const DELETIONS_AMONG: usize = 16 * 1024;
 
@@ -145,17 +149,14 @@ impl RocksEngine {
     /// [`Self::verify`] is refused and left untouched. Tables that exist and are not listed (written by a newer
     /// version, say) are kept and not accessible.
     pub fn open(directory: &Path, tables: &[Table], options: EngineOptions) -> Result<Self, EngineError> {
-        Self::open_with(directory, tables, options, database_options(), BlockBasedOptions::default())
+        Self::open_with(directory, tables, options, database_options())
     }
 
-    /// Like [`Self::open`], for a database whose Bloom filters and block indexes outgrow the cache. They are
-    /// partitioned, so that a read loads a few kilobytes of them instead of a file's megabytes.
+    /// Like [`Self::open`], for a database that is written so much that its log would slow the next opening.
     pub fn open_large(directory: &Path, tables: &[Table], options: EngineOptions) -> Result<Self, EngineError> {
-        let (mut database, mut blocks) = (database_options(), BlockBasedOptions::default());
+        let mut database = database_options();
         database.set_max_total_wal_size(SHORT_LOG_BYTES_MAX);
-        blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
-        blocks.set_partition_filters(true);
-        Self::open_with(directory, tables, options, database, blocks)
+        Self::open_with(directory, tables, options, database)
     }
 
     fn open_with(
@@ -163,12 +164,11 @@ impl RocksEngine {
         tables: &[Table],
         options: EngineOptions,
         mut database: Options,
-        blocks: BlockBasedOptions,
     ) -> Result<Self, EngineError> {
         check_tables(tables)?;
         std::fs::create_dir_all(directory).map_err(|error| integrity::io_error(directory, &error))?;
         let lock = integrity::lock(directory)?;
-        let table_options = table_options_with(blocks, options.block_cache_bytes);
+        let table_options = table_options(options.block_cache_bytes);
         let exists = Self::exists(directory)?;
         let existing = if exists { integrity::check(directory, &database, &table_options)? } else { Vec::new() };
         database.create_if_missing(!exists);
@@ -254,16 +254,19 @@ fn database_options() -> Options {
     options.set_max_total_wal_size(LOG_BYTES_MAX);
     options.set_bytes_per_sync(FILE_SYNC_BYTES);
     options.set_max_background_jobs(BACKGROUND_JOBS);
+    options.set_max_manifest_file_size(MANIFEST_BYTES_MAX);
+    // At the level below, the message log would quote the keys that a purge compacts.
+    options.set_log_level(LogLevel::Warn);
     options.set_keep_log_file_num(MESSAGE_LOG_FILES);
     options.set_max_log_file_size(MESSAGE_LOG_BYTES);
     options
 }
 
 fn table_options(block_cache_bytes: usize) -> Options {
-    table_options_with(BlockBasedOptions::default(), block_cache_bytes)
-}
-
-fn table_options_with(mut blocks: BlockBasedOptions, block_cache_bytes: usize) -> Options {
+    let mut blocks = BlockBasedOptions::default();
+    // Filters and indexes outgrow the cache. Partitioned, a read loads a few kilobytes of them, not a file's megabytes.
+    blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+    blocks.set_partition_filters(true);
     blocks.set_block_cache(&Cache::new_lru_cache(block_cache_bytes));
     blocks.set_cache_index_and_filter_blocks(true);
     blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
@@ -275,7 +278,11 @@ fn table_options_with(mut blocks: BlockBasedOptions, block_cache_bytes: usize) -
     options.set_memtable_whole_key_filtering(true);
     options.set_memtable_prefix_bloom_ratio(MEMORY_FILTER_SHARE);
     options.set_compression_type(DBCompressionType::Lz4);
-    options.set_periodic_compaction_seconds(TIDIED_S);
+    options.set_target_file_size_base(TABLE_FILE_BYTES);
+    options.set_max_compaction_bytes(COMPACTION_FILES_MAX * TABLE_FILE_BYTES);
+    // Compacting files for their age would rewrite the whole database every month. A purge removes what was deleted.
+    options.set_ttl(0);
+    options.set_periodic_compaction_seconds(0);
     options.add_compact_on_deletion_collector_factory(DELETIONS_AMONG, DELETIONS_AMONG / 2, 0.5);
     options
 }
@@ -520,17 +527,7 @@ impl Engine for RocksEngine {
 
     fn purge(&self) -> Result<(), EngineError> {
         self.hand_on()?;
-        let store = &self.store;
-        let handles = Vec::from_iter(store.families.iter().filter_map(|name| store.db.cf_handle(name)));
-        store.check_compaction_room(&handles)?;
-        // A write-ahead log is deleted only when every table has been flushed.
-        handles.iter().try_for_each(|handle| store.db.flush_cf(handle)).map_err(|error| engine_error(&error))?;
-        let mut options = CompactOptions::default();
-        options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
-        for handle in handles {
-            store.db.compact_range_cf_opt(handle, None::<&[u8]>, None::<&[u8]>, &options);
-        }
-        history::remove_logs(&store.directory, Duration::ZERO).map_err(|it| integrity::io_error(&store.directory, &it))
+        purge::run(&self.store)
     }
 
     fn changes(&self) -> Option<&dyn Changes> {
