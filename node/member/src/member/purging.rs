@@ -1,17 +1,21 @@
-//! Rewrites the databases on a schedule, so that erased records leave the disk even if nothing else is written.
+//! Purges the databases at night, so that erased records leave the disk even if nothing else is written.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
-use tessera_base::home::replace;
+use tessera_base::home::{Home, replace};
 use tessera_base::internal::spawn_blocking;
 use tessera_base::time::now_ms;
 
 use super::epochs;
 use crate::member::Member;
 
-const DAY_MS: u64 = 86_400_000;
+const HOUR_MS: u64 = 3_600_000;
+const DAY_MS: u64 = 24 * HOUR_MS;
+const CHINA_OFFSET_MS: u64 = 8 * HOUR_MS;
+/// The night begins at midnight in China, so that a purge usually precedes the nightly backup.
+const NIGHT_MS: u64 = 5 * HOUR_MS;
 const DATABASES_EVERY_MS: u64 = 28 * DAY_MS;
 /// The Raft log keeps its entries for up to two weeks before they are deleted.
 const RAFT_LOG_EVERY_MS: u64 = 7 * DAY_MS;
@@ -35,24 +39,42 @@ pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
 }
 
 /// When the archive database and the ledger were last purged; 0 if that is unknown.
-pub(crate) fn databases_ms(home: &tessera_base::home::Home) -> u64 {
+pub(crate) fn databases_ms(home: &Home) -> u64 {
     let json = std::fs::read(home.purge_state()).unwrap_or_default();
     serde_json::from_slice::<Purged>(&json).map_or(0, |purged| purged.databases_ms)
+}
+
+/// Whether to purge now, so that at most `every_ms` pass between two purges. The last night before that deadline is
+/// preferred. A node that was off in that night purges at the deadline, at any hour.
+fn is_due(last_ms: u64, every_ms: u64, now_ms: u64) -> bool {
+    // A time in the future was written by a wrong clock.
+    if last_ms > now_ms + DAY_MS {
+        return true;
+    }
+    let left_ms = last_ms.saturating_add(every_ms).saturating_sub(now_ms);
+    let is_night = (now_ms + CHINA_OFFSET_MS) % DAY_MS < NIGHT_MS;
+    left_ms == 0 || (is_night && left_ms <= DAY_MS + NIGHT_MS)
+}
+
+/// Stands in for a missing record. Deleted data may be as old as the node's membership.
+fn never_purged(home: &Home, now_ms: u64) -> Purged {
+    let joined = home.genesis().metadata().and_then(|metadata| metadata.modified()).ok();
+    let since_epoch = joined.and_then(|time| time.duration_since(SystemTime::UNIX_EPOCH).ok());
+    let joined_ms = since_epoch.map_or(0, |duration| duration.as_millis() as u64).min(now_ms);
+    Purged { databases_ms: joined_ms, raft_log_ms: joined_ms }
 }
 
 fn purge_due(member: &Member) -> anyhow::Result<()> {
     let (path, now) = (member.home.purge_state(), now_ms());
     let stored: Option<Purged> = std::fs::read(&path).ok().and_then(|json| serde_json::from_slice(&json).ok());
-    let mut purged = stored.unwrap_or(Purged { databases_ms: now, raft_log_ms: now });
-    // A time in the future was written by a wrong clock.
-    let is_due = |last: u64, every: u64| now >= last.saturating_add(every) || last > now + DAY_MS;
-    if is_due(purged.databases_ms, DATABASES_EVERY_MS) {
+    let mut purged = stored.unwrap_or_else(|| never_purged(&member.home, now));
+    if is_due(purged.databases_ms, DATABASES_EVERY_MS, now) {
         member.replica.engine().purge()?;
         member.archive.engine().purge()?;
         purged.databases_ms = now;
         tracing::info!("purged deleted records from the ledger and archive databases");
     }
-    if is_due(purged.raft_log_ms, RAFT_LOG_EVERY_MS) {
+    if is_due(purged.raft_log_ms, RAFT_LOG_EVERY_MS, now) {
         member.core().map(|core| core.log_engine().purge()).transpose()?;
         remove_ended_logs(member)?;
         purged.raft_log_ms = now;
@@ -76,4 +98,44 @@ fn remove_ended_logs(member: &Member) -> anyhow::Result<()> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A time in China.
+    fn at(day: u64, hour: u64) -> u64 {
+        (20_000 + day) * DAY_MS + hour * HOUR_MS - CHINA_OFFSET_MS
+    }
+
+    #[test]
+    fn a_purge_is_due_in_the_last_night_or_at_the_deadline() {
+        let cases = [
+            ("an earlier night", at(0, 0), at(26, 4), false),
+            ("the evening before", at(0, 0), at(26, 23), false),
+            ("the last night", at(0, 0), at(27, 0), true),
+            ("a late purge does not delay the next", at(0, 4), at(27, 0), true),
+            ("the morning after", at(0, 0), at(27, 5), false),
+            ("the night after a purge by day", at(0, 14), at(28, 0), true),
+            ("off at night, before the deadline", at(0, 14), at(28, 13), false),
+            ("off at night, at the deadline", at(0, 14), at(28, 14), true),
+            ("off for months", at(0, 0), at(90, 10), true),
+            ("a clock that was slightly ahead", at(0, 12), at(0, 10), false),
+            ("a clock that was far ahead", at(9, 0), at(0, 10), true),
+        ];
+        for (case, last_ms, now_ms, expected) in cases {
+            assert_eq!(is_due(last_ms, DATABASES_EVERY_MS, now_ms), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn without_a_record_the_time_counts_from_the_joining() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let home = Home::new(directory.path());
+        std::fs::create_dir(directory.path().join("federation")).expect("created");
+        let joined = SystemTime::UNIX_EPOCH + Duration::from_millis(at(0, 0));
+        std::fs::File::create(home.genesis()).and_then(|file| file.set_modified(joined)).expect("written");
+        assert_eq!(never_purged(&home, at(40, 0)).databases_ms, at(0, 0));
+    }
 }

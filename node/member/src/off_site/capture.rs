@@ -176,8 +176,16 @@ fn guards(member: &Member) -> anyhow::Result<Vec<PathBuf>> {
     Ok(epochs.map(|epoch| epochs::directory(home, federation, epoch).join(GUARD)).collect())
 }
 
+/// The small files that are captured just before the databases. A record of a purge that was newer than the base would
+/// make a restored node skip that purge.
+fn base_files(member: &Member) -> anyhow::Result<Vec<PathBuf>> {
+    let mut files = guards(member)?;
+    files.push(member.home.purge_state());
+    Ok(files)
+}
+
 fn base_paths(member: &Member) -> anyhow::Result<Vec<PathBuf>> {
-    Ok([source::databases(&member.home, member.replica.federation())?, guards(member)?].concat())
+    Ok([source::databases(&member.home, member.replica.federation())?, base_files(member)?].concat())
 }
 
 /// Has a closed database keep its changes if the node has a copy, and drop them otherwise.
@@ -229,7 +237,7 @@ impl Databases for Member {
     fn checkpoint(&self, target: &str) -> anyhow::Result<Captured> {
         let (home, federation) = (&self.home, self.replica.federation());
         let mut captured = Captured { files: Vec::new(), checkpoints: Vec::new() };
-        for location in guards(self)?.into_iter().filter(|guard| guard.exists()) {
+        for location in base_files(self)?.into_iter().filter(|file| file.exists()) {
             let (path, content) = (location.strip_prefix(home.root())?.to_owned(), fs::read(&location)?);
             let (bytes, modified_ns) = (content.len() as u64, modified_ns(&location.metadata()?));
             captured.files.push(SourceFile { path, location, content: Some(content), bytes, mode: 0o600, modified_ns });
