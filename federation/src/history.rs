@@ -234,17 +234,28 @@ impl History {
 pub fn look_up(replica: &Replica, keys: &[IdentifierKey]) -> Result<History, ReplicaError> {
     let (moment, mut history, authors) = (&replica.moment(), History::default(), Authors::default());
     for key in keys {
-        history.take(Walk { moment, key, authors: &authors, reads_late: false }.all()?);
+        history.take(Walk { moment, key, authors: &authors, reads_late: false, read: None }.all()?);
     }
     history.match_amendments(moment)?;
     Ok(history)
+}
+
+/// The entries that [`look_up`] reads for these keys, whether or not it shows them.
+pub(crate) fn entries_read(replica: &Replica, keys: &[IdentifierKey]) -> Result<BTreeSet<LedgerIndex>, ReplicaError> {
+    let moment = &replica.moment();
+    let authors = Authors::default();
+    let read = RefCell::default();
+    for key in keys {
+        Walk { moment, key, authors: &authors, reads_late: false, read: Some(&read) }.all()?;
+    }
+    Ok(read.into_inner())
 }
 
 /// [`look_up`] for the consents alone.
 pub fn consents(replica: &Replica, keys: &[IdentifierKey]) -> Result<History, ReplicaError> {
     let (moment, mut history, authors) = (&replica.moment(), History::default(), Authors::default());
     for key in keys {
-        let walk = Walk { moment, key, authors: &authors, reads_late: false };
+        let walk = Walk { moment, key, authors: &authors, reads_late: false, read: None };
         for (site, _) in walk.presences(&|_| false, &mut history.problems)?.sites {
             walk.chain(&site, v1::CONSENT, &mut history)?;
         }
@@ -273,7 +284,7 @@ pub fn studies_of_site(
 ) -> Result<Vec<FoundStudy>, ReplicaError> {
     let (moment, mut history, authors) = (&replica.moment(), History::default(), Authors::default());
     for key in keys {
-        Walk { moment, key, authors: &authors, reads_late: true }.chain(site, v1::STUDY, &mut history)?;
+        Walk { moment, key, authors: &authors, reads_late: true, read: None }.chain(site, v1::STUDY, &mut history)?;
     }
     Ok(history.studies)
 }
@@ -324,6 +335,8 @@ struct Walk<'a> {
     authors: &'a Authors,
     /// Also the studies that a site's former node registered after the move, which its new node must supersede.
     reads_late: bool,
+    /// Collects the entries that are read.
+    read: Option<&'a RefCell<BTreeSet<LedgerIndex>>>,
 }
 
 /// Why one record could not be shown.
@@ -566,6 +579,9 @@ impl Walk<'_> {
     }
 
     fn entry(&self, index: LedgerIndex) -> Result<(Leaf, Option<Vec<u8>>), ReplicaError> {
+        if let Some(read) = self.read {
+            read.borrow_mut().insert(index);
+        }
         let entry =
             self.moment.entry(index)?.ok_or(ReplicaError::Corrupt { what: "an entry referenced by the state" })?;
         Ok((Leaf::from_bytes(&entry.leaf)?, entry.sealed))

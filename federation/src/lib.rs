@@ -19,6 +19,8 @@ pub mod confirmation;
 pub mod deciding;
 pub mod history;
 pub mod ids;
+#[doc(hidden)]
+pub mod internal;
 pub mod machine;
 #[cfg(feature = "net")]
 pub mod net;

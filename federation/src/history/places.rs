@@ -70,7 +70,7 @@ fn find_free(
     needs_certified_presence: bool,
 ) -> Result<NextFree, PlaceError> {
     let moment = &replica.moment();
-    let walk = Walk { moment, key, authors: &Authors::default(), reads_late: false };
+    let walk = Walk { moment, key, authors: &Authors::default(), reads_late: false, read: None };
     let chain = Chain::Site { site, kind };
     let (mut free, mut own) = (None, 0);
     for counter in 0..PLACES_MAX {

@@ -151,6 +151,7 @@ fn working_copies(
         origins: origins.clone(),
         answers: Default::default(),
         copy_facts: Default::default(),
+        pruning: Default::default(),
     });
     Arc::new(WorkingCopies {
         validity,

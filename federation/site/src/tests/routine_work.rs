@@ -4,6 +4,9 @@
 use std::sync::Arc;
 
 use tessera_clinical::consultation::Service;
+use tessera_consensus::LedgerSize;
+use tessera_consensus::replica::keeping::{BUNDLE, ReplicaRole};
+use tessera_federation::history;
 use tessera_policy::{Purpose, Role};
 use tessera_storage::engine::Batch;
 
@@ -313,6 +316,69 @@ fn a_copy_leads_to_its_patients_other_copies_by_identifier_or_by_key() {
         found.sort();
         assert_eq!(found, [uid(100), uid(101)], "without {lost}");
     }
+}
+
+/// Prunes hospital B's ledger before this entry.
+fn prune(world: &World, until: u64) {
+    let node = &world[B];
+    while node.replica().thin_out(ReplicaRole::Light, &node.id(), LedgerSize(until)).unwrap() {}
+}
+
+/// How many of hospital B's copies lack entries.
+fn copies_lacking_entries(world: &World) -> usize {
+    let node = &world[B];
+    let lacks_entries = |copy: &&copies::CopyRecord| {
+        let keys = node.disclosure.copies.validity.keys_of(&copy.id).unwrap();
+        !history::look_up(node.replica(), &keys).unwrap().elsewhere().is_empty()
+    };
+    copies::all(node.base.catalogue.view()).unwrap().iter().filter(lacks_entries).count()
+}
+
+#[test]
+fn pruning_revisits_only_the_copies_that_it_concerns() {
+    let [few, many] = [2, 6].map(|patients: u32| {
+        let world = World::with_study();
+        let node = &world[B];
+        let restore = || ok(node.disclosure.copies.restore_pruned_entries());
+        (100..100 + patients).for_each(|number| world[A].store_quiet(image(number)));
+        (0..2).for_each(|_| world.publish(A));
+        for number in 100..100 + patients {
+            consent(&world, number);
+            fetch(node, typed(number), uid(number));
+        }
+        world.commit_filler(2 * BUNDLE);
+        consent(&world, 100);
+        world.commit_filler(2 * BUNDLE);
+
+        // A download that fails is tried again.
+        prune(&world, BUNDLE);
+        world.network.set_down(true);
+        assert!(!restore());
+        assert_eq!(copies_lacking_entries(&world), patients as usize);
+        world.network.set_down(false);
+        assert!(restore());
+        assert_eq!(copies_lacking_entries(&world), 0);
+
+        // The second bundle concerns no copy, and the third has one patient's second consent.
+        let costs = [0, 1].map(|concerned: usize| {
+            prune(&world, (2 + concerned as u64) * BUNDLE);
+            assert_eq!(copies_lacking_entries(&world), concerned);
+            let before = node.host.disk.reads();
+            assert!(restore());
+            node.host.disk.reads() - before
+        });
+        assert_eq!(copies_lacking_entries(&world), 0);
+
+        // An entry that came after a copy's last lookup.
+        consent(&world, 101);
+        world.commit_filler(BUNDLE);
+        prune(&world, node.replica().size().0);
+        assert_eq!(copies_lacking_entries(&world), 1);
+        assert!(restore());
+        assert_eq!(copies_lacking_entries(&world), 0);
+        costs
+    });
+    assert_eq!(few, many);
 }
 
 #[test]

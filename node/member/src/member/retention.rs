@@ -88,21 +88,21 @@ impl Member {
 }
 
 pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
-    // The previous run may have pruned entries that working copies need.
-    let (mut copies_lack_entries, mut uncompacted) = (true, 0);
+    let mut uncompacted = 0;
     for attempt in 0.. {
         let before = member.replica.kept().entries;
         let has_more = match member.retention_step().await {
             Err(error) if error.is_disk_full() => false,
             done => done?,
         };
-        let pruned = member.replica.kept().entries.0.saturating_sub(before.0);
-        (copies_lack_entries, uncompacted) = (copies_lack_entries || pruned > 0, uncompacted + pruned);
+        let after = member.replica.kept().entries;
+        uncompacted += after.0.saturating_sub(before.0);
+        // The copies must also see that entries came back, because those may be pruned again before the next pause.
+        if !has_more || after < before {
+            member.site.disclosure.copies.restore_pruned_entries().await?;
+        }
         if has_more {
             continue;
-        }
-        if copies_lack_entries {
-            copies_lack_entries = !member.site.disclosure.copies.restore_pruned_entries().await?;
         }
         if uncompacted >= COMPACT_AFTER_ENTRIES {
             let replica = member.replica.clone();

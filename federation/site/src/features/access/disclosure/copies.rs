@@ -204,13 +204,7 @@ impl WorkingCopies {
 
     /// Downloads the pruned entries that the copies' checks need. Returns whether all are here now.
     pub async fn restore_pruned_entries(&self) -> Result<bool> {
-        let mut is_complete = true;
-        for copy in copies::all(self.catalogue.view())? {
-            if let Ok(keys) = self.validity.keys_of(&copy.id) {
-                is_complete &= self.pruned.restore_for(&keys).await?;
-            }
-        }
-        Ok(is_complete)
+        self.validity.restore_pruned_entries(&self.pruned).await
     }
 
     /// Authorises a copy, in one write with `batch`. `seen` is the certified size at which the holder was asked.

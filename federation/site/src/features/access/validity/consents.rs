@@ -251,6 +251,7 @@ impl Validity {
         }
         COPY_KEYS.write(&self.store, copy, &all)?;
         lock(&self.copy_facts).remove(copy);
+        lock(&self.pruning).make_due(copy);
         Ok(())
     }
 }

@@ -7,6 +7,7 @@ mod assignments;
 mod consents;
 mod moved_rows;
 mod origins;
+mod pruning;
 mod rules;
 mod studies;
 
@@ -98,6 +99,7 @@ pub struct Validity {
     pub(crate) changes: Arc<AccessChanges>,
     pub(crate) answers: Mutex<BTreeMap<Vec<u8>, (Stamp, bool)>>,
     pub(crate) copy_facts: Mutex<BTreeMap<CopyId, Arc<consents::CopyFacts>>>,
+    pub(crate) pruning: Mutex<pruning::PruningSchedule>,
 }
 
 fn insert_bounded<K: Ord, V>(cache: &Mutex<BTreeMap<K, V>>, key: K, value: V) {
