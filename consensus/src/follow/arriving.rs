@@ -44,6 +44,10 @@ const BUCKET_BYTES_PER_MS: u64 = 256;
 const PATIENCE_MS: u64 = 600_000;
 /// A snapshot that was offered before the entries came is asked for anew after this: peers keep each for a while only.
 const FRESH_MS: u64 = 300_000;
+/// A download waits for silent peers for this fraction of the time that it has taken, and at most for the time below,
+/// which leaves a newer snapshot some of [`PATIENCE_MS`].
+const SILENCE_DIVISOR: u64 = 10;
+const SILENCE_MS_MAX: u64 = 480_000;
 
 /// Nodes of the tree in one answer.
 pub const TREE_NODES_MAX: usize = 8 * 1024;
@@ -137,6 +141,8 @@ pub(super) struct Arriving {
     arrived: Arrived,
     /// Who has no snapshot of use, or not this one.
     without: BTreeSet<NodeId>,
+    /// Who left the last request for this snapshot unanswered, and may still have it.
+    silent: BTreeSet<NodeId>,
     lanes: BTreeMap<NodeId, Lane>,
     /// How much is asked for at a time, and how many buckets of the state that may be.
     bytes: usize,
@@ -159,6 +165,7 @@ impl Arriving {
             offer: None,
             arrived,
             without: BTreeSet::new(),
+            silent: BTreeSet::new(),
             lanes: BTreeMap::new(),
             bytes: FIRST_BYTES,
             buckets: (BUCKETS / LANES_MAX) as u16,
@@ -204,7 +211,16 @@ impl Arriving {
     pub fn failed(&mut self, peer: &NodeId) {
         if self.lanes.remove(peer).is_some_and(|lane| lane.job.needs_snapshot()) {
             self.without.insert(*peer);
+            self.silent.insert(*peer);
         }
+    }
+
+    /// Whether to ask the silent peers again before giving this snapshot up. A newer one differs in nearly every bucket, so
+    /// a download of days would otherwise start again whenever the line fails for a moment.
+    fn awaits_silent_peers(&self, now: UnixMillis) -> bool {
+        let (Some(offer), Some(moved)) = (&self.offer, self.moved) else { return false };
+        let wait_ms = (moved.since(offer.since) / SILENCE_DIVISOR).min(SILENCE_MS_MAX);
+        !self.silent.is_empty() && now.since(moved) < wait_ms
     }
 
     /// Gives up what nobody answered in time.
@@ -237,6 +253,10 @@ impl Arriving {
                 Some(peer) => self.begin(now, peer, job, out),
                 // Nobody has one; or nobody has this one any more, and there may be a newer.
                 None if needs_snapshot && !self.without.is_empty() && peers.connected_nodes().all(has_none) => {
+                    if self.awaits_silent_peers(now) {
+                        self.without.retain(|peer| !self.silent.contains(peer));
+                        break;
+                    }
                     self.without.clear();
                     if self.offer.take().is_none() {
                         return Going::Nowhere;
@@ -351,6 +371,9 @@ impl Arriving {
         read: impl FnOnce(&str) -> Result<Certificate, FollowError>,
         out: &mut Vec<Output>,
     ) -> Result<(), FollowError> {
+        if self.lanes.get(&from).is_some_and(|lane| lane.job.needs_snapshot()) {
+            self.silent.remove(&from);
+        }
         let taken = self.take_answer(now, from, reply, peers, read, out);
         if taken.as_ref().is_err_and(FollowError::is_fault) {
             self.without.insert(from);
@@ -442,6 +465,7 @@ impl Arriving {
             return Ok(());
         }
         self.without.clear();
+        self.silent.clear();
         self.offer = Some(Offer { certificate, frontier, buckets, since: now });
         Ok(())
     }
