@@ -8,9 +8,13 @@
 //! In steps, so that a driver can pace them: each says how many bytes were read. Not here: repair. A follower's ledger
 //! is followed anew, a core node's comes again from its Raft log.
 
-use tessera_storage::engine::{EngineError, View};
+pub(crate) mod rounds;
 
-use crate::digest::{BUCKETS, BucketNumber, BucketSum};
+use std::ops::Range;
+
+use tessera_storage::engine::{EngineError, View, prefix_end};
+
+use crate::digest::{BUCKETS, BucketNumber, BucketSum, FAMILY_BYTES};
 use crate::ids::{Hash, LedgerIndex, LedgerSize};
 use crate::merkle::{self, Frontier};
 use crate::replica::kept_digest::KeptDigest;
@@ -127,26 +131,53 @@ fn check_leaf(view: &dyn View, index: u64, leaf: &[u8], frontier: &mut Frontier)
 /// A pass over the state as it is at one moment: two MiB of sums, whatever the state's size.
 pub struct StatePass {
     view: Box<dyn View>,
-    from: Vec<u8>,
+    /// The numbers of the buckets that it reads.
+    buckets: Range<u16>,
+    /// The next key to read; `None` after the last.
+    from: Option<Vec<u8>>,
+    /// Pairs of the next scan. It starts small after a seek, because the next key may be outside the buckets again.
+    limit: usize,
     sums: Vec<BucketSum>,
 }
 
 impl StatePass {
     pub fn begin(replica: &Replica) -> Self {
-        Self { view: replica.engine().snapshot(), from: Vec::new(), sums: vec![BucketSum::default(); BUCKETS] }
+        Self::over(replica, 0..BUCKETS as u16)
+    }
+
+    /// A pass over some buckets only.
+    fn over(replica: &Replica, buckets: Range<u16>) -> Self {
+        let view = replica.engine().snapshot();
+        Self { view, buckets, from: Some(Vec::new()), limit: 1, sums: vec![BucketSum::default(); BUCKETS] }
     }
 
     /// Reads on. `None`: all was read, and compared. Else the bytes of this step.
     pub fn step(&mut self) -> Result<Option<u64>, AuditFault> {
-        let pairs = self.view.scan(STATE, &self.from, None, PAIRS)?;
-        let Some((last, _)) = pairs.last() else { return self.compare().map(|()| None) };
-        self.from = [last.as_slice(), b"\0"].concat();
+        let Some(from) = &self.from else { return self.compare().map(|()| None) };
+        let pairs = self.view.scan(STATE, from, None, self.limit)?;
+        self.from = pairs.last().map(|(last, _)| successor(last));
+        self.limit = (2 * self.limit).min(PAIRS);
         let mut bytes = 0;
         for (key, value) in &pairs {
+            let bucket = BucketNumber::of_key(key).get();
+            if !self.buckets.contains(&bucket) {
+                self.from = self.seek_past(key);
+                self.limit = 1;
+                break;
+            }
             bytes += key.len() + value.len();
-            self.sums[usize::from(BucketNumber::of_key(key).get())].add(key, value);
+            self.sums[usize::from(bucket)].add(key, value);
         }
         Ok(Some(bytes as u64))
+    }
+
+    /// Where this pass's keys may go on after `key`, which is in another bucket. Each family's keys are in bucket order.
+    fn seek_past(&self, key: &[u8]) -> Option<Vec<u8>> {
+        let Some(family) = key.get(..FAMILY_BYTES) else { return Some(successor(key)) };
+        match BucketNumber::new(self.buckets.start) {
+            Some(first) if BucketNumber::of_key(key) < first => Some(first.begins_in(family)),
+            _ => prefix_end(family),
+        }
     }
 
     /// A snapshot is checked bucket by bucket; so is this one, against the node's own digest.
@@ -155,7 +186,7 @@ impl StatePass {
         let kept = KeptDigest::load(&*self.view, 0)?;
         let kept = kept.summed();
         for (bucket, sum) in BucketNumber::all().zip(&self.sums) {
-            if kept.bucket(bucket) != sum.as_bytes() {
+            if self.buckets.contains(&bucket.get()) && kept.bucket(bucket) != sum.as_bytes() {
                 differing.push(bucket);
             }
         }
@@ -163,4 +194,9 @@ impl StatePass {
         differing.truncate(NAMED_MAX);
         if count == 0 { Ok(()) } else { Err(AuditFault::State { count, first: differing }) }
     }
+}
+
+/// The smallest key after `key`.
+fn successor(key: &[u8]) -> Vec<u8> {
+    [key, &[0]].concat()
 }

@@ -20,6 +20,8 @@ pub mod follow;
 #[cfg(feature = "grpc")]
 pub mod grpc;
 pub mod ids;
+#[doc(hidden)]
+pub mod internal;
 pub mod kernel;
 pub mod keys;
 pub mod merkle;

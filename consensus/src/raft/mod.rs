@@ -51,4 +51,4 @@ mod riding_tests;
 mod wire_tests;
 #[cfg(test)]
 #[path = "../../tests/integration/world/mod.rs"]
-mod world;
+pub(crate) mod world;

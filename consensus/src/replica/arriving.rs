@@ -37,7 +37,7 @@ pub const STATE_NEXT: Table = "state_next";
 /// The sums of its buckets that are whole.
 pub const DIGEST_NEXT: Table = "digest_next";
 pub(super) const TWINS: &[Pair] = &[[STATE, STATE_NEXT], [DIGEST, DIGEST_NEXT]];
-pub(super) const EXCHANGED: &[u8] = b"exchanged";
+pub(crate) const EXCHANGED: &[u8] = b"exchanged";
 /// Entries that are here and not applied, with the epoch whose core certified them.
 pub(super) const META_HISTORY: &[u8] = b"history";
 const HISTORY_BYTES_MAX: usize = 64 * 1024;

@@ -18,9 +18,13 @@ use crate::state::STATE;
 
 /// Snapshots that a node keeps: the newest ones, and those that somebody still reads.
 const KEPT_MAX: usize = 3;
-/// A snapshot that was read within this stays, but not for ever: what it shows takes room on the disk.
+/// A snapshot that was read within this does not give way to a newer one.
 const READ_MS: u64 = 120_000;
-const AGE_MS_MAX: u64 = 86_400_000;
+/// A snapshot expires when nobody has read it for this long. It is also the oldest that outlasts a purge: the bytes that
+/// it shows stay until the next purge, and the time within which erased bytes must be gone allows for one day of that.
+const DAY_MS: u64 = 86_400_000;
+/// No reader keeps a snapshot longer, because what it shows takes room on the disk. Enough for 750 GB at 10 Mbit/s.
+const AGE_MS_MAX: u64 = 7 * DAY_MS;
 
 /// From when on a ledger is given as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,9 +99,13 @@ impl Snapshots {
             && self.newest().is_none_or(|newest| period(&newest.certificate) < period(certificate))
     }
 
+    /// Drops the snapshots that are this old, and those that nobody reads.
+    fn expire(&mut self, now: UnixMillis, age_ms: u64) {
+        self.kept.retain(|kept| now.since(kept.snapshot.certificate.time()) < age_ms && now.since(kept.read) < DAY_MS);
+    }
+
     /// Whether there is room for one more now.
     fn make_room(&mut self, now: UnixMillis) -> bool {
-        self.kept.retain(|kept| now.since(kept.snapshot.certificate.time()) < AGE_MS_MAX);
         let unread = self.kept.iter().enumerate().filter(|(_, kept)| now.since(kept.read) >= READ_MS);
         let oldest = unread.min_by_key(|(_, kept)| kept.read).map(|(place, _)| place);
         if let Some(place) = oldest.filter(|_| self.kept.len() >= KEPT_MAX) {
@@ -120,7 +128,7 @@ impl Replica {
         lock(&self.inner).snapshots.newest().cloned()
     }
 
-    /// That of so many entries, if it is still here. It stays for as long as it is asked for.
+    /// That of so many entries, if it is still here. It stays while it is asked for, up to a week or the next purge.
     pub fn snapshot_of(&self, size: LedgerSize) -> Option<Arc<Snapshot>> {
         let mut inner = lock(&self.inner);
         let now = inner.certificate.as_ref().map_or(UnixMillis(0), Certificate::time);
@@ -130,12 +138,20 @@ impl Replica {
         Some(kept.snapshot.clone())
     }
 
+    /// Releases the snapshots that must not outlast a purge.
+    pub(crate) fn release_old_snapshots(&self) {
+        let mut inner = lock(&self.inner);
+        let now = inner.certified_time();
+        inner.snapshots.expire(now, DAY_MS);
+    }
+
     /// Keeps the state as it is, which this certificate is of, where a new period has begun.
     pub(super) fn keep_snapshot(&self, inner: &mut Inner, certificate: &Certificate) {
+        let now = certificate.time();
+        inner.snapshots.expire(now, AGE_MS_MAX);
         if certificate.checkpoint().size != inner.frontier.size() || !inner.snapshots.is_due(certificate) {
             return;
         }
-        let now = certificate.time();
         if !inner.snapshots.make_room(now) {
             return;
         }

@@ -11,6 +11,7 @@ use tessera_consensus::follow::{
     self, Bundle, Coming, FollowReply, FollowRequest, Follower, Input, Mode, Output, SnapshotOffer, StatePair,
     StateReply,
 };
+use tessera_consensus::internal::release_old_snapshots;
 use tessera_consensus::kernel::membership::{Change, Proposed};
 use tessera_consensus::kernel::{self, DOMAIN, Domain, Entry, Outcome, Refusal, Rejection, Verdict};
 use tessera_consensus::merkle::{Frontier, TREE_LEAVES_MAX};
@@ -406,6 +407,70 @@ fn a_snapshot_that_nobody_has_any_more_gives_way_to_a_newer_one() {
     assert!(walk.applied <= 3, "{} applied", walk.applied);
     assert!(scene.is_arrived(&member));
     assert_eq!(member.certificate().map(|newest| newest.time()), Some(UnixMillis::from_seconds(3_003)));
+}
+
+#[test]
+fn a_snapshot_lasts_a_week_while_it_is_read_but_only_a_day_unread_or_at_a_purge() {
+    let scene = Scene::new();
+    let [read, unread, purged] = [0, 1, 2].map(|peer| &scene.peers[peer]);
+    let size = read.size();
+    scene.commit(vec![scene.world.command(scene.world.member(), ENTRIES, b"next")], 3_001);
+    for hours in (12..=7 * 24).step_by(12) {
+        scene.certify(3_000 + hours * 3_600);
+        assert_eq!(read.snapshot_of(size).is_some(), hours < 7 * 24, "after {hours} hours");
+        if hours == 24 {
+            assert!(unread.snapshot_of(size).is_none());
+        }
+        release_old_snapshots(purged);
+        assert_eq!(purged.snapshot_of(size).is_some(), hours < 24, "purged after {hours} hours");
+    }
+}
+
+#[test]
+fn a_long_download_keeps_its_snapshot_when_an_answer_is_lost() {
+    let scene = Scene::new();
+    let member = scene.open(ledger_engine());
+    let mut follower = Follower::of(&member, Mode::Entries).expect("follower").far_at(1_000);
+    let mut now = at(5_000);
+    let mut queue = follower.step(now, Input::PeerUp(scene.node(0)));
+    let mut offers = 0;
+    let mut has_failed = false;
+    for _ in 0..STEPS {
+        if queue.is_empty() {
+            now = follower.due(now).max(now);
+            queue = follower.step(now, Input::Tick);
+            continue;
+        }
+        match queue.remove(0) {
+            Output::Ask { peer, mut request } => {
+                // A slow line: 16 buckets in four seconds.
+                now = now.plus_ms(4_000);
+                offers += usize::from(matches!(request, FollowRequest::Snapshot));
+                let mut is_lost = false;
+                if let FollowRequest::State { first, count, .. } = &mut request {
+                    *count = (*count).min(16);
+                    is_lost = first.get() >= 900 && !has_failed;
+                }
+                has_failed |= is_lost;
+                let input = if is_lost {
+                    Input::Failed { from: peer, at_fault: false }
+                } else {
+                    Input::Reply { from: peer, reply: follow::serve(&scene.peers[0], &request).expect("serve") }
+                };
+                queue.extend(follower.step(now, input));
+            }
+            Output::Keep(piece) => {
+                member.keep(&piece).expect("kept");
+            }
+            Output::TakeOver { certificate } => {
+                assert!(member.take_over(&certificate).expect("readable"));
+                break;
+            }
+            _ => {}
+        }
+    }
+    assert!(has_failed && scene.is_arrived(&member));
+    assert_eq!(offers, 1);
 }
 
 #[test]

@@ -162,6 +162,8 @@ fn a_rotten_ledger_ends_its_node_which_says_what_helps_while_the_others_go_on(fe
         restart_twice(&mut federation.nodes[who]);
         let folder = ledger(&federation.nodes[who]);
         let tables = rot_the_tables(&folder);
+        // An empty position makes the audit due, which finds what opening the database does not read.
+        std::fs::write(folder.join("AUDITED"), []).expect("a writable folder");
         let said = federation.nodes[who].start_in_vain();
         assert!(said.contains("this node's ledger database is corrupt"), "{said}");
         assert!(said.contains(&format!("delete the directory {}", folder.display())), "{said}");

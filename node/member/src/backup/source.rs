@@ -188,6 +188,7 @@ pub(crate) fn small_files(home: &Home, open: &[PathBuf]) -> anyhow::Result<Vec<S
         SKIPPED.iter().chain([&PACKS]).any(|skipped| path == Path::new(skipped))
             || open.contains(&root.join(path))
             || is_kept_for_copy(&root.join(path))
+            || path.ends_with(crate::member::audit::POSITION_FILE)
             || (CHECKPOINT_EXTENSIONS.iter().any(|end| path.to_string_lossy().ends_with(&format!(".{end}")))
                 && !root.join(path).is_file())
     };

@@ -4,23 +4,27 @@
 //! would be applied to a wrong state. The message names the place and the way back, which loses nothing: all that is in
 //! the ledger comes again from peers, on a core node from its own Raft log.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tessera_archive::scrubbing::pace;
-use tessera_base::home::Home;
+use tessera_base::home::{Home, replace};
 use tessera_base::internal::spawn_blocking;
-use tessera_consensus::audit::{AuditFault, StatePass, leaves};
-use tessera_consensus::{FederationId, LedgerIndex};
+use tessera_base::time::now_ms;
+use tessera_consensus::internal::{AuditProgress, AuditRounds};
+use tessera_consensus::{FederationId, UnixMillis};
 use tessera_storage::engine::EngineError;
+use tokio::time::Instant;
 
 use crate::member::Member;
 
-/// The pause after a round is this many times as long as the round, within the bounds below.
-const REST_FACTOR: u32 = 200;
-const REST_MIN: Duration = Duration::from_secs(24 * 3600);
-const REST_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
+/// The audit's position. It describes this disk, so it lies beside the database's files: it is deleted with them, and
+/// no backup, copy or standby has it.
+pub(crate) const POSITION_FILE: &str = "AUDITED";
+const SAVE_INTERVAL: Duration = Duration::from_secs(30);
+/// How often a resting audit checks whether the next round is due.
+const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// An error of the ledger's database; if it is damage, with what to do about it.
 pub fn with_way_back(
@@ -44,41 +48,41 @@ pub fn with_way_back(
 
 /// Audits for ever; ends only with a fault.
 pub async fn audit(member: Arc<Member>) -> anyhow::Result<()> {
+    let federation = member.replica.federation();
+    let path = member.home.ledger(federation).join(POSITION_FILE);
+    let mut saved = std::fs::read(&path).unwrap_or_default();
+    let mut saved_at = Instant::now();
+    let mut rounds = AuditRounds::resume(&saved);
     loop {
-        let began = tokio::time::Instant::now();
-        if let Err(fault) = round(&member).await? {
-            return Err(with_way_back(&member.home, member.replica.federation(), fault.is_damage(), fault));
+        let replica = member.replica.clone();
+        let stepped = spawn_blocking(move || {
+            let progress = rounds.step(&replica, UnixMillis(now_ms()));
+            (rounds, progress)
+        });
+        let (same, progress) = stepped.await?;
+        rounds = same;
+        let progress = progress.map_err(|fault| with_way_back(&member.home, federation, fault.is_damage(), fault))?;
+        if progress == AuditProgress::Resting || saved_at.elapsed() >= SAVE_INTERVAL {
+            let position = rounds.to_bytes();
+            if position != saved && save(path.clone(), position.clone()).await? {
+                saved = position;
+            }
+            saved_at = Instant::now();
         }
-        tokio::time::sleep((began.elapsed() * REST_FACTOR).clamp(REST_MIN, REST_MAX)).await;
+        match progress {
+            AuditProgress::Read { bytes } => tokio::time::sleep(pace(bytes)).await,
+            AuditProgress::Resting => tokio::time::sleep(CHECK_INTERVAL).await,
+        }
     }
 }
 
-async fn round(member: &Arc<Member>) -> anyhow::Result<Result<(), AuditFault>> {
-    let mut next = Some(LedgerIndex(0));
-    while let Some(from) = next {
-        let reading = member.clone();
-        match spawn_blocking(move || leaves(&reading.replica, from)).await? {
-            Ok(step) => {
-                next = step.next;
-                tokio::time::sleep(pace(step.bytes)).await;
-            }
-            Err(fault) => return Ok(Err(fault)),
-        }
+/// Returns whether the position is stored. If it is not, the next start only repeats some work.
+async fn save(path: PathBuf, position: Vec<u8>) -> anyhow::Result<bool> {
+    let written = spawn_blocking(move || replace(&path, &position, 0o600)).await?;
+    if let Err(error) = &written {
+        tracing::warn!(%error, "failed to store the position of the ledger audit; will retry");
     }
-    let mut pass = StatePass::begin(&member.replica);
-    loop {
-        let stepped = spawn_blocking(move || {
-            let bytes = pass.step();
-            (pass, bytes)
-        });
-        let (same, bytes) = stepped.await?;
-        pass = same;
-        match bytes {
-            Ok(Some(bytes)) => tokio::time::sleep(pace(bytes)).await,
-            Ok(None) => return Ok(Ok(())),
-            Err(fault) => return Ok(Err(fault)),
-        }
-    }
+    Ok(written.is_ok())
 }
 
 /// Adds the directory to an error of the Raft log, and the remedy if it is damage.

@@ -69,6 +69,7 @@ fn purge_due(member: &Member) -> anyhow::Result<()> {
     let stored: Option<Purged> = std::fs::read(&path).ok().and_then(|json| serde_json::from_slice(&json).ok());
     let mut purged = stored.unwrap_or_else(|| never_purged(&member.home, now));
     if is_due(purged.databases_ms, DATABASES_EVERY_MS, now) {
+        tessera_consensus::internal::release_old_snapshots(&member.replica);
         member.replica.engine().purge()?;
         member.archive.engine().purge()?;
         purged.databases_ms = now;
