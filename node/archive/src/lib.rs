@@ -84,6 +84,7 @@ use std::sync::{Arc, Mutex};
 use tessera_base::config::{Config, StorageCompression};
 use tessera_site::catalogue::{CATALOGUE, Catalogue, CatalogueError};
 use tessera_storage::engine::{Batch, Engine, EngineError, Ticket, wait_durable};
+use tessera_storage::pixels::internal::open_unfinished;
 use tessera_storage::pixels::{PixelStore, Recovered, SiteKey, StoreError, StoreOptions};
 use tokio::sync::{RwLock, Semaphore};
 
@@ -152,7 +153,7 @@ pub struct Archive {
 }
 
 impl Archive {
-    /// Opens the packs, and takes into the catalogue what a crash had kept from it.
+    /// Opens the unfinished packs, and takes into the catalogue what a crash had kept from it.
     pub fn open(
         engine: Arc<dyn Engine>,
         pixels: &Path,
@@ -184,7 +185,7 @@ impl Archive {
             noting.submit(batch).map(drop).map_err(StoreError::from)
         };
         let (store, report) =
-            PixelStore::open_with_tier(pixels, site_key, engine, options, Some(pending.clone()), &mut on_recovered)?;
+            open_unfinished(pixels, site_key, engine, options, Some(pending.clone()), &mut on_recovered)?;
         match config.compression_mode() {
             StorageCompression::Off => match store.defer_compression() {
                 // A full disk must not prevent the start.

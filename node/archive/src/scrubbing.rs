@@ -6,6 +6,8 @@
 //!
 //! Bounded: one record at a time, at no more than `archive.scrub_bytes_per_second_max`.
 
+mod census;
+mod database;
 mod names;
 mod round;
 
@@ -14,13 +16,15 @@ use std::time::Duration;
 
 use tessera_base::internal::spawn_blocking;
 use tessera_base::locked;
-use tessera_base::tables::TABLES;
 use tessera_base::time::now_ms;
 use tessera_site::text::Message;
 use tessera_site::{in_english, message};
+use tessera_storage::pixels::internal::bytes_from;
 use tessera_storage::pixels::{ScrubCursor, ScrubReport};
 use tokio::time::Instant;
 
+use self::census::PacedCensus;
+use self::database::read_database;
 pub use self::names::DamagedStudy;
 use self::round::Round;
 use crate::Archive;
@@ -29,11 +33,10 @@ use crate::Archive;
 pub const PACE_BYTES_PER_S: u64 = 8 * 1024 * 1024;
 /// How often the rest of a round is measured, because new images add to it.
 const MEASURING: Duration = Duration::from_secs(600);
+/// Measuring takes at most one part in so many of the time.
+const MEASURING_SHARE: u32 = 10_000;
 /// The most lost time that is made up for at full speed.
 const CATCH_UP_MAX: Duration = Duration::from_secs(1);
-/// The pause between two searches for missing packs, for each pack. No event announces such a loss.
-const CENSUS_PAUSE_MS: u64 = 50;
-const CENSUS_PAUSE_MAX: Duration = Duration::from_secs(3600);
 /// Naming damage takes at most one part in so many of the time.
 const NAMING_SHARE: u32 = 20;
 const NAMING_PAUSE_MAX: Duration = Duration::from_secs(600);
@@ -43,8 +46,6 @@ const REST: Duration = Duration::from_secs(24 * 3600);
 const NAMING: Duration = Duration::from_secs(5);
 /// Bytes between two notes of how far the round is.
 const CURSOR_KEPT_BYTES: u64 = 256 * 1024 * 1024;
-/// Rows of the database that are read at a time.
-const PAGE: usize = 1024;
 /// Damaged places that are looked at before a round.
 const LOOKED_AT_AGAIN_MAX: usize = 1000;
 
@@ -65,6 +66,9 @@ pub fn pace(bytes: u64) -> Duration {
 
 /// Scrubs for ever.
 pub async fn scrub(archive: Arc<Archive>) {
+    if database::is_interrupted(&archive) {
+        read_database(&archive).await;
+    }
     let mut from = cursor(&archive);
     loop {
         let began = Instant::now();
@@ -101,9 +105,9 @@ async fn round(archive: &Arc<Archive>, from: ScrubCursor) -> anyhow::Result<()> 
     while let Some(at) = next {
         if Instant::now() >= measure_at {
             let shared = archive.clone();
-            let packs = spawn_blocking(move || shared.pixels().local_packs(at)).await??;
-            (round.remaining_bytes, measure_at) =
-                (packs.iter().map(|(_, bytes)| bytes).sum(), Instant::now() + MEASURING);
+            let began = Instant::now();
+            round.remaining_bytes = spawn_blocking(move || bytes_from(shared.pixels(), at)).await??;
+            measure_at = Instant::now() + (began.elapsed() * MEASURING_SHARE).clamp(MEASURING, REST);
         }
         *locked(&archive.condition().round) = Some(round);
         let report = step(archive, at).await?;
@@ -137,41 +141,18 @@ async fn step(archive: &Arc<Archive>, at: ScrubCursor) -> anyhow::Result<ScrubRe
     Ok(report)
 }
 
-/// Every block of the database is read, and so compared with its checksum.
-async fn read_database(archive: &Arc<Archive>) {
-    for table in TABLES {
-        let mut from = Vec::new();
-        loop {
-            let (reading, begin) = (archive.clone(), from.clone());
-            let read = spawn_blocking(move || reading.engine().scan(table, &begin, None, PAGE)).await;
-            let page = match read {
-                Ok(Ok(page)) => page,
-                Ok(Err(error)) => return archive.condition().database_damaged(table, &error.to_string()),
-                Err(error) => return tracing::error!(%error, table, "database scrub aborted"),
-            };
-            let bytes: usize = page.iter().map(|(key, value)| key.len() + value.len()).sum();
-            match page.last() {
-                Some((last, _)) if page.len() == PAGE => from = [last.as_slice(), b"\0"].concat(),
-                _ => break,
-            }
-            tokio::time::sleep(pace(bytes as u64)).await;
-        }
-    }
-    *locked(&archive.condition().database) = None;
-}
-
-/// Finds the names of damaged objects, for ever.
+/// Looks for missing packs and finds the names of damaged objects, for ever.
 pub async fn name_damages(archive: Arc<Archive>) {
-    let mut census_at = Instant::now();
+    let census = Arc::new(Mutex::new(PacedCensus::new()));
     loop {
-        let (naming, began) = (archive.clone(), Instant::now());
-        let with_census = census_at <= began;
-        let named = spawn_blocking(move || naming.update_findings(with_census)).await;
-        if with_census {
-            let space = archive.pixels.space();
-            let pause = Duration::from_millis((space.local_packs + space.evicted_packs) * CENSUS_PAUSE_MS);
-            census_at = began + pause.min(CENSUS_PAUSE_MAX);
-        }
+        let naming = archive.clone();
+        let census = census.clone();
+        let began = Instant::now();
+        let named = spawn_blocking(move || {
+            let counted = locked(&census).advance(naming.pixels());
+            naming.update_findings().and(counted)
+        })
+        .await;
         if let Ok(Err(error)) = named {
             tracing::error!(error = format!("{error:#}"), "failed to identify the damaged objects");
         }
@@ -211,6 +192,8 @@ impl Archive {
 
 #[cfg(test)]
 mod tests {
+    use tessera_base::tables::TABLES;
+
     use super::super::testing;
     use super::*;
 

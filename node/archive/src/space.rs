@@ -14,6 +14,7 @@ use tessera_base::locked;
 use tessera_base::time::now_ms;
 use tessera_site::catalogue::{CATALOGUE, cache, objects_of, quarantine};
 use tessera_storage::engine::Batch;
+use tessera_storage::pixels::internal::{is_complete, newest_packs};
 use tessera_storage::pixels::{ObjectHash, StoreError};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
@@ -46,6 +47,8 @@ struct Round {
     /// The packs that were mostly live. They are not read again until something may have changed that.
     live: BTreeSet<u64>,
     packs: Vec<u64>,
+    /// The packs that have lost objects or are worth compacting, until they are found mostly live or are gone.
+    waiting: BTreeSet<u64>,
     /// The counts of deletions and of damaged places.
     counts: (u64, usize),
 }
@@ -110,14 +113,16 @@ impl Archive {
         Ok(())
     }
 
-    /// Forgets what was discarded, then looks at the packs that were emptied, and at some of the others, where it stopped.
+    /// Forgets what was discarded, then looks at the packs that were emptied, and at some candidates, where it stopped.
     fn give_back_some(&self, round: &mut Round, stop: &CancellationToken) -> anyhow::Result<()> {
         let Some(_pin) = Pin::unless_backing_up(&self.pixels_directory)? else { return Ok(()) };
         self.forget_discarded()?;
+        // Before the purge, which takes packs off the list of those with deletions.
+        let packs = self.compaction_candidates(round);
         let purged = self.purge_packs(now_ms(), stop);
+        let packs = packs?;
         let emptied = std::mem::take(&mut *locked(&self.emptied));
-        let packs = self.pixels.complete_packs()?;
-        for pack in packs.iter().filter(|pack| emptied.contains(pack)) {
+        for pack in emptied.iter().filter(|pack| is_complete(&self.pixels, **pack)) {
             self.compact_if_worth(*pack, stop)?;
         }
         let begun = Instant::now();
@@ -125,7 +130,13 @@ impl Archive {
         for pack in round.due(packs, counts).into_iter().filter(|pack| !emptied.contains(pack)) {
             round.last = pack;
             match self.compact_if_worth(pack, stop) {
-                Ok(is_worth) => round.live.extend((!is_worth).then_some(pack)),
+                Ok(true) => {
+                    round.waiting.insert(pack);
+                }
+                Ok(false) => {
+                    round.waiting.remove(&pack);
+                    round.live.insert(pack);
+                }
                 Err(error) => {
                     if matches!(error.downcast_ref(), Some(StoreError::Damaged { .. })) {
                         round.damaged.insert(pack);
@@ -138,6 +149,21 @@ impl Archive {
             }
         }
         purged
+    }
+
+    /// The complete packs that are new or have lost an object, ascending. The others were looked at when they were new.
+    fn compaction_candidates(&self, round: &mut Round) -> anyhow::Result<Vec<u64>> {
+        let mut packs = BTreeSet::from_iter(newest_packs(&self.pixels));
+        for (pack, _) in self.pixels.packs_with_deletions()? {
+            packs.insert(pack);
+            if !round.live.contains(&pack) {
+                round.waiting.insert(pack);
+            }
+        }
+        packs.extend(&round.waiting);
+        packs.retain(|pack| is_complete(&self.pixels, *pack));
+        round.waiting.retain(|pack| packs.contains(pack));
+        Ok(packs.into_iter().collect())
     }
 
     /// Blanks objects that were removed long enough ago, so that they leave the disk and the copies. A pack that fails

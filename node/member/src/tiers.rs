@@ -167,6 +167,7 @@ impl Evictor {
     /// Returns whether a pack was evicted.
     fn evict_one(&mut self) -> anyhow::Result<bool> {
         let Some(days) = self.member.config.tiers.evict_after_days else { return Ok(false) };
+        let began = Instant::now();
         let mut packs = self.member.archive.pixels().complete_packs()?;
         self.failed.retain(|pack, _| packs.binary_search(pack).is_ok());
         let passed = packs.partition_point(|pack| *pack <= self.last_pack);
@@ -177,7 +178,6 @@ impl Evictor {
                 && age(*pack).is_some_and(|age| age.as_secs() / 86_400 >= u64::from(days))
         };
         let due: Vec<u64> = packs.into_iter().filter(is_due).take(POSTPONED_MAX).collect();
-        let began = Instant::now();
         let in_use = if due.is_empty() { BTreeSet::new() } else { self.packs_of_working_copies()? };
         self.scanned_for = began.elapsed();
         for pack in due {

@@ -227,7 +227,10 @@ impl Shared {
                 Ok(false)
             }
             None if to_write == RecordKind::Tombstone => self.core.is_indexed(hash),
-            None => Ok(self.core.live(hash)?.is_some()),
+            None => match self.core.live(hash)? {
+                Some((place, _)) if to_write == RecordKind::Object => Ok(!self.core.is_cut_off(hash, place)?),
+                live => Ok(live.is_some()),
+            },
         }
     }
 
@@ -316,6 +319,7 @@ impl Writer {
             self.core().settlement().put_watermarks(&mut batch);
             // Without these watermarks the next start scans a little more.
             drop(self.core().engine.submit(batch));
+            self.core().keep_checkpoint();
         }
     }
 
@@ -369,6 +373,7 @@ impl Writer {
         self.core().set_growing(Place { pack, offset: PACK_HEADER_BYTES as u64 });
         self.core().pack_is_made(pack);
         self.inode = self.shared.growing_inode();
+        self.core().keep_checkpoint();
         Ok(())
     }
 
@@ -397,6 +402,7 @@ impl Writer {
             return Err((placed.into_iter().map(|placed| placed.job).collect(), error));
         }
         self.core().set_growing(place);
+        self.core().keep_checkpoint();
         self.complete(placed);
         Ok(())
     }

@@ -129,7 +129,9 @@ impl PixelStore {
         let _claim = self.core.claim(stub.pack)?;
         self.prepare_eviction(stub)?;
         self.core.write_stub(stub)?;
-        self.or_end(self.core.packs.remove(stub.pack))
+        self.or_end(self.core.packs.remove(stub.pack))?;
+        self.core.keep_checkpoint();
+        Ok(())
     }
 
     /// Makes the pack's index entries durable, so that no start has to scan it.
@@ -157,6 +159,11 @@ impl PixelStore {
 }
 
 impl Core {
+    /// Whether the index says that the pack is evicted.
+    pub(crate) fn has_stub(&self, pack: u64) -> Result<bool, StoreError> {
+        Ok(self.packs.has_evicted() && index::stub(self.engine.as_ref(), pack)?.is_some())
+    }
+
     /// Writes a missing or corrupt stub file again, if the pack is evicted. Returns whether it is.
     pub(crate) fn restore_stub(&self, pack: u64) -> Result<bool, StoreError> {
         let Some(stub) = index::stub(self.engine.as_ref(), pack)? else { return Ok(false) };
@@ -168,6 +175,7 @@ impl Core {
 
     pub(crate) fn write_stub(&self, stub: &Stub) -> Result<(), StoreError> {
         let path = self.packs.stub_path(stub.pack);
+        let _change = self.packs.watch.own_change();
         path.parent().map_or(Ok(()), create_directory)?;
         self.packs.note_eviction();
         write_durably(&path, &stub.encode())

@@ -45,7 +45,7 @@ impl PixelStore {
     /// Completes the growing pack if it awaits conversion. Returns whether it did.
     pub fn close_for_conversion(&self) -> Result<bool, StoreError> {
         let growing = self.core.growing().pack;
-        let is_due = self.core.totals().is_due(growing);
+        let is_due = Tally::read(self.core.engine.as_ref(), growing)?.is_due;
         if is_due { self.appender.roll_and_wait().map(|()| true) } else { Ok(false) }
     }
 

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::engine::{Engine, View};
+use crate::pixels::checkpoint::Checkpoints;
 use crate::pixels::compression::Compression;
 use crate::pixels::error::{Damage, DamageKind, StoreError};
 use crate::pixels::hash::ObjectHash;
@@ -40,6 +41,7 @@ pub(crate) struct Core {
     pub(crate) space: Mutex<Space>,
     pub(crate) compression: Mutex<Option<Compression>>,
     pub(crate) totals: Mutex<Totals>,
+    pub(crate) checkpoints: Mutex<Checkpoints>,
     claimed: Mutex<BTreeSet<u64>>,
     /// False unless a restore has left lacking packs, so that other stores pay nothing for them.
     pub(crate) has_lacking: AtomicBool,
@@ -99,6 +101,7 @@ impl Core {
             space: Mutex::default(),
             compression: Mutex::default(),
             totals: Mutex::default(),
+            checkpoints: Mutex::default(),
             claimed: Mutex::default(),
             has_lacking: AtomicBool::new(false),
             next_pack: AtomicU64::new(1),
@@ -111,7 +114,11 @@ impl Core {
     /// the disk failed, stays as it is until the next start looks at it.
     pub(crate) fn take_pack_number(&self) -> u64 {
         let mut in_the_making = self.in_the_making.lock().unwrap_or_else(PoisonError::into_inner);
-        let pack = self.next_pack.fetch_add(1, Ordering::SeqCst);
+        let mut pack = self.next_pack.fetch_add(1, Ordering::SeqCst);
+        // A file that no start has seen must not be overwritten.
+        while self.packs.path(pack).is_file() || self.packs.stub_path(pack).is_file() {
+            pack = self.next_pack.fetch_add(1, Ordering::SeqCst);
+        }
         in_the_making.insert(pack);
         pack
     }
@@ -123,6 +130,10 @@ impl Core {
 
     pub(crate) fn is_in_the_making(&self, pack: u64) -> bool {
         self.in_the_making.lock().unwrap_or_else(PoisonError::into_inner).contains(&pack)
+    }
+
+    pub(crate) fn packs_in_the_making(&self) -> BTreeSet<u64> {
+        self.in_the_making.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(crate) fn claim(&self, pack: u64) -> Result<Claim<'_>, StoreError> {
@@ -165,6 +176,19 @@ impl Core {
     /// Whether the object is in the cold tier. If it is sent again, it is stored locally.
     pub(crate) fn is_evicted(&self, hash: &ObjectHash) -> Result<bool, StoreError> {
         Ok(self.packs.has_evicted() && self.live(hash)?.is_some_and(|(place, _)| self.packs.is_evicted(place.pack)))
+    }
+
+    /// Whether the object is in the part that its local pack has lost. No census may have noticed that yet.
+    pub(crate) fn is_cut_off(&self, hash: &ObjectHash, place: Place) -> Result<bool, StoreError> {
+        let bytes = self.packs.file_bytes(place.pack)?;
+        if bytes >= index::expected_bytes(self.view(), place.pack)? {
+            return Ok(false);
+        }
+        match self.open_object(hash) {
+            Ok(record) => Ok(record.end() > bytes),
+            Err(StoreError::Damaged { .. } | StoreError::NotFound { .. }) => Ok(true),
+            Err(error) => Err(error),
+        }
     }
 
     /// Whether the object was stored and not deleted, even if it is damaged.

@@ -19,6 +19,8 @@
 //! 'T', 't'                    -> see `tally`
 //! 'K'                         -> see `conversion`
 //! 'M'                         -> see `moved`
+//! 'F'                         -> see `checkpoint`
+//! 'C'                         -> left to the caller: where its check of the engine's tables continues
 //! ```
 //! Numbers in keys are big-endian, so that they sort; values are little-endian.
 //!
@@ -45,6 +47,8 @@ const FORGOTTEN: u8 = 2;
 const DAMAGED: u8 = 3;
 /// Rows that are read at a time.
 const PAGE: usize = 4096;
+/// Packs that a pass looks at in one step.
+const PAGE_PACKS: usize = if cfg!(test) { 3 } else { 256 };
 
 /// What the index says of a hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -286,6 +290,53 @@ pub(crate) fn expected_bytes(view: &dyn View, pack: u64) -> Result<u64, EngineEr
 /// [`expected_bytes`] of every pack that the index knows.
 pub(crate) fn expected_packs(view: &dyn View) -> Result<BTreeMap<u64, u64>, EngineError> {
     offsets(view, b"we")
+}
+
+/// A part of [`expected_packs`].
+pub(crate) struct PackPage {
+    pub(crate) expected: BTreeMap<u64, u64>,
+    /// Where the next page begins.
+    pub(crate) next: Option<u64>,
+}
+
+/// The number that follows the kind in a key.
+pub(crate) fn pack_in(key: &[u8]) -> Option<u64> {
+    key.get(1..)?.first_chunk().copied().map(u64::from_be_bytes)
+}
+
+pub(crate) fn packs_from(view: &dyn View, from: u64) -> Result<PackPage, EngineError> {
+    let mut expected = BTreeMap::<u64, u64>::new();
+    for kind in *b"we" {
+        for (key, value) in view.scan(OBJECTS, &restored::mark(kind, from), Some(&[kind + 1]), PAGE_PACKS + 1)? {
+            if let (Some(pack), Some(bytes)) = (pack_in(&key), number(&value)) {
+                let known = expected.entry(pack).or_insert(0);
+                *known = bytes.max(*known);
+            }
+        }
+    }
+    let next = expected.keys().nth(PAGE_PACKS).copied();
+    expected.retain(|pack, _| next.is_none_or(|next| *pack < next));
+    Ok(PackPage { expected, next })
+}
+
+/// The highest of [`expected_packs`], or zero.
+pub(crate) fn highest_pack(view: &dyn View) -> Result<u64, EngineError> {
+    let mut highest = 0;
+    for kind in *b"we" {
+        for (key, _) in view.scan_back(OBJECTS, &[kind], Some(&[kind + 1]), 1)? {
+            highest = pack_in(&key).unwrap_or(0).max(highest);
+        }
+    }
+    Ok(highest)
+}
+
+/// The packs with a gap, or with bytes that are written off.
+pub(crate) fn packs_with_unread_bytes(view: &dyn View) -> Result<BTreeSet<u64>, EngineError> {
+    let mut packs = BTreeSet::new();
+    for kind in *b"gh" {
+        for_each_row(view, kind, |key, _| packs.extend(key.first_chunk::<8>().copied().map(u64::from_be_bytes)))?;
+    }
+    Ok(packs)
 }
 
 /// Each pack's greatest offset in the rows of these kinds.

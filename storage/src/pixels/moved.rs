@@ -32,6 +32,7 @@ impl Core {
         if self.packs.path(pack).exists() || index::expected_bytes(view, pack)? > 0 {
             return Ok(());
         }
+        self.keep_checkpoint();
         let (_turn, mut batch) = (self.changing_index(), Batch::new());
         for (receipt, holder) in index::offsets(view, &[UNCOVERED])?.into_iter().take(DROPPED_ROWS_MAX) {
             if index::watermark(view, holder)? >= index::expected_bytes(view, holder)? {

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,6 +19,7 @@ use crate::pixels::error::StoreError;
 use crate::pixels::record::{PackKind, encode_pack_header};
 use crate::pixels::restored;
 use crate::pixels::seal::Keyring;
+use crate::pixels::watch::Watch;
 
 /// Pack files that are kept open for reading. Far below the usual limit of 1,024 descriptors.
 const HANDLES_MAX: usize = 128;
@@ -42,6 +43,7 @@ pub(crate) struct Packs {
     /// Set if the store was opened with pending packs, which only the index knows.
     pub(crate) index: Option<Arc<dyn Engine>>,
     has_evicted: AtomicBool,
+    pub(crate) watch: Watch,
 }
 
 #[derive(Default)]
@@ -59,7 +61,13 @@ impl Packs {
 
     pub(crate) fn at(store: &Path) -> Self {
         let has_evicted = store.join(COLD).exists().into();
-        Self { directory: store.join(PACKS), handles: Mutex::default(), tier: None, index: None, has_evicted }
+        let watch = Watch::new([store.join(PACKS), store.join(COLD)]);
+        Self { directory: store.join(PACKS), handles: Mutex::default(), tier: None, index: None, has_evicted, watch }
+    }
+
+    pub(crate) fn directory_inode(&self) -> Result<u64, StoreError> {
+        let failed = |error: io::Error| StoreError::io("reading a directory's metadata", &self.directory, &error);
+        Ok(self.directory.metadata().map_err(failed)?.ino())
     }
 
     pub(crate) fn path(&self, pack: u64) -> PathBuf {
@@ -77,16 +85,23 @@ impl Packs {
 
     /// Numbers of the packs that have only a stub, ascending.
     pub(crate) fn list_evicted(&self) -> Result<Vec<u64>, StoreError> {
-        let local = self.list()?;
         let mut stubs = numbers_in(&self.directory.with_file_name(COLD), ".stub")?;
+        if stubs.is_empty() {
+            return Ok(stubs);
+        }
+        let local = self.list()?;
         stubs.retain(|pack| local.binary_search(pack).is_err());
         Ok(stubs)
     }
 
     /// Whether the pack has a file or a stub, readable or not.
     pub(crate) fn exists(&self, pack: u64) -> bool {
-        let is_missing = |path: PathBuf| path.symlink_metadata().is_err_and(|it| it.kind() == io::ErrorKind::NotFound);
-        !(is_missing(self.path(pack)) && is_missing(self.stub_path(pack)))
+        self.has_file(pack) || !is_missing(&self.stub_path(pack))
+    }
+
+    /// Whether the pack has a file, readable or not.
+    pub(crate) fn has_file(&self, pack: u64) -> bool {
+        !is_missing(&self.path(pack))
     }
 
     /// False in a store that has never evicted a pack, which then pays nothing for tiers.
@@ -124,7 +139,9 @@ impl Packs {
     pub(crate) fn create(&self, pack: u64, keys: &Keyring) -> Result<File, StoreError> {
         let path = self.path(pack);
         let failed = |error: io::Error| StoreError::io("creating a pack", &path, &error);
+        let change = self.watch.own_change();
         let file = OpenOptions::new().read(true).write(true).create_new(true).open(&path).map_err(failed)?;
+        drop(change);
         if let Err(error) = file.write_all_at(&encode_pack_header(PackKind::Appended, keys), 0) {
             // A file without its header would be read as a damaged pack; a leftover of a full disk is removed.
             drop(std::fs::remove_file(&path));
@@ -137,7 +154,9 @@ impl Packs {
 
     /// Gives the complete and synced file at `from` its place among the packs, durably.
     pub(crate) fn adopt(&self, from: &Path, pack: u64) -> Result<(), StoreError> {
+        let change = self.watch.own_change();
         std::fs::rename(from, self.path(pack)).map_err(|error| StoreError::io("renaming a pack", from, &error))?;
+        drop(change);
         sync_directory(&self.directory)
     }
 
@@ -197,6 +216,8 @@ impl Packs {
 
     /// Bytes of a pack's file; zero when there is none.
     pub(crate) fn file_bytes(&self, pack: u64) -> Result<u64, StoreError> {
+        #[cfg(test)]
+        count_look();
         let path = self.path(pack);
         match std::fs::metadata(&path) {
             Ok(metadata) => Ok(metadata.len()),
@@ -208,7 +229,9 @@ impl Packs {
     /// Removes a pack durably. Readers that hold its file read on.
     pub(crate) fn remove(&self, pack: u64) -> Result<(), StoreError> {
         let path = self.path(pack);
+        let change = self.watch.own_change();
         std::fs::remove_file(&path).map_err(|error| StoreError::io("removing a pack", &path, &error))?;
+        drop(change);
         // Only then: a reader in between would open it once more, and hold its space.
         self.close(pack);
         sync_directory(&self.directory)
@@ -217,12 +240,19 @@ impl Packs {
     /// Removes the stub that an interrupted eviction has left beside a pack.
     pub(crate) fn remove_stub(&self, pack: u64) -> Result<(), StoreError> {
         let path = self.stub_path(pack);
+        let _change = self.watch.own_change();
         match std::fs::remove_file(&path) {
             Ok(()) => path.parent().map_or(Ok(()), sync_directory),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             Err(error) => Err(StoreError::io("removing a stub", &path, &error)),
         }
     }
+}
+
+fn is_missing(path: &Path) -> bool {
+    #[cfg(test)]
+    count_look();
+    path.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
 }
 
 /// The numbers that name files with this suffix, ascending. Other files are ignored.
@@ -234,6 +264,8 @@ fn numbers_in(directory: &Path, suffix: &str) -> Result<Vec<u64>, StoreError> {
     };
     let mut packs = Vec::new();
     for entry in entries {
+        #[cfg(test)]
+        count_look();
         let name = entry.map_err(failed)?.file_name();
         let digits = name.to_str().and_then(|name| name.strip_suffix(suffix));
         packs.extend(digits.and_then(|digits| digits.parse::<u64>().ok()));
@@ -287,6 +319,8 @@ pub(crate) fn read_file_at(file: &File, out: &mut [u8], offset: u64) -> io::Resu
 }
 
 fn open_for_reading(path: &Path) -> io::Result<File> {
+    #[cfg(test)]
+    OPENED.set(OPENED.get() + 1);
     #[cfg(test)]
     failing::open(path)?;
     File::open(path)
@@ -353,6 +387,15 @@ pub(crate) fn create_directory(path: &Path) -> Result<(), StoreError> {
 thread_local! {
     /// Directories that this thread has synced: what a disk would have to be cut off to show.
     pub(crate) static SYNCED: std::cell::RefCell<Vec<PathBuf>> = const { std::cell::RefCell::new(Vec::new()) };
+    /// Packs that this thread has opened for reading.
+    pub(crate) static OPENED: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+    /// Names and lengths of packs that this thread has looked up.
+    pub(crate) static LOOKS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
+#[cfg(test)]
+fn count_look() {
+    LOOKS.set(LOOKS.get() + 1);
 }
 
 /// Makes the names in a directory durable.

@@ -109,7 +109,8 @@ impl PixelStore {
     /// as it likes, and breaks it off by an error; what was copied until then lies in two places, and does no harm.
     pub fn compact(&self, pack: u64, pace: Pace<'_>) -> Result<u64, StoreError> {
         let _claim = self.core.claim(pack)?;
-        let (bytes, is_tried) = (self.check_removable(pack)?, !self.core.totals().is_due(pack));
+        let bytes = self.check_removable(pack)?;
+        let is_tried = !Tally::read(self.core.engine.as_ref(), pack)?.is_due;
         if !self.can_move(pack, pace)? {
             return Ok(0);
         }
@@ -158,6 +159,10 @@ impl PixelStore {
             return Err(StoreError::PackInUse { pack });
         }
         let missing = self.core.packs.file_bytes(pack)?..index::expected_bytes(view, pack)?;
+        if missing.end == 0 && missing.start > PACK_HEADER_BYTES as u64 {
+            // The index does not know it, so the catalogue may lack its records until a start has scanned it.
+            return Err(StoreError::PackInUse { pack });
+        }
         if !missing.is_empty() && !index::is_written_off(view, pack, &missing)? {
             let place = Place { pack, offset: missing.start };
             return Err(StoreError::Damaged { damage: Damage { place, hash: None, what: DamageKind::PackShortened } });

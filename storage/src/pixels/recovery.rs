@@ -1,4 +1,5 @@
 //! What happens between opening the directory and accepting objects: the packs are scanned from their watermarks.
+//! [`Scope`] says which.
 //!
 //! 1. Every record behind a watermark goes into the index and to the catalogue above, at least once.
 //! 2. Nothing that could be a record is destroyed. Cut off is only what never completed, at the end of the newest
@@ -20,6 +21,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::engine::{Batch, wait_durable};
+use crate::pixels::checkpoint::Origin;
 use crate::pixels::cold::Stub;
 use crate::pixels::core::Core;
 use crate::pixels::error::{Damage, DamageKind, StoreError};
@@ -29,6 +31,7 @@ use crate::pixels::pack::{PackFile, is_unreadable, read_exact_at, read_file_at};
 use crate::pixels::read::OpenRecord;
 use crate::pixels::record::{PACK_HEADER_BYTES, PackKind, Place, ReceiptId, RecordKind, decode_pack_header};
 use crate::pixels::restored::{self, Bounds};
+use crate::pixels::scope::{Depth, Scope};
 use crate::pixels::tally::{Tally, TallyChanges};
 use crate::pixels::walk::{Step, Walk};
 
@@ -101,16 +104,19 @@ impl<'a> Scan<'a> {
         }
     }
 
-    /// Scans all packs and returns the file to append to, with [`Core::growing`] at its end.
-    pub(crate) fn run(mut self) -> Result<(File, RecoveryReport), StoreError> {
+    /// Scans the packs and returns the file to append to, with [`Core::growing`] at its end.
+    pub(crate) fn run(mut self, depth: Depth) -> Result<(File, RecoveryReport), StoreError> {
         self.core.skip_receipt(index::highest_receipt(self.core.engine.as_ref())?);
         self.moved = self.core.moved_receipts()?;
         let bounds = Bounds::read(self.core.engine.as_ref())?;
         self.core.skip_pack(bounds.reserved);
+        let origin = Origin { directory: self.core.packs.directory_inode()?, reserved: bounds.reserved };
+        let stamp = self.core.packs.watch.stamp();
         self.core.remove_replaced()?;
-        let candidates = self.candidates(bounds)?;
+        let scope = Scope::choose(self.core, depth, origin, stamp)?;
+        let candidates = self.candidates(&scope, bounds)?;
         let newest = candidates.iter().rev().find(|it| matches!(it.kind, None | Some(PackKind::Appended)));
-        let newest = newest.map(|candidate| candidate.pack);
+        let newest = newest.map(|candidate| candidate.pack).filter(|pack| *pack >= scope.newest_from);
         let mut growing = None;
         for candidate in &candidates {
             let is_newest = Some(candidate.pack) == newest && candidate.expected <= candidate.file_bytes;
@@ -130,8 +136,24 @@ impl<'a> Scan<'a> {
         for pack in restored::marked(self.core.engine.as_ref(), restored::COMPACTING)? {
             self.core.end_compaction(pack)?;
         }
-        self.core.count_totals()?;
-        Ok((self.open_growing(growing)?, self.report))
+        self.core.begin_totals()?;
+        let file = self.open_growing(growing)?;
+        self.begin_checkpoints(&scope, origin)?;
+        Ok((file, self.report))
+    }
+
+    /// A pack that could not be scanned to its end may be back, or whole, by the next start.
+    fn begin_checkpoints(&self, scope: &Scope, origin: Origin) -> Result<(), StoreError> {
+        let mut unscanned = BTreeSet::from_iter(self.report.damages.iter().map(|damage| damage.place.pack));
+        for (&pack, &expected) in &scope.known {
+            if index::watermark(self.core.engine.as_ref(), pack)? < expected {
+                unscanned.insert(pack);
+            }
+        }
+        let mut checkpoints = self.core.checkpoints();
+        checkpoints.unscanned = unscanned;
+        checkpoints.origin = Some(origin);
+        Ok(())
     }
 
     /// What is written from here on outranks whatever lies unread, tombstones too, whenever that is read.
@@ -148,11 +170,10 @@ impl<'a> Scan<'a> {
         Ok(wait_durable(self.core.engine.as_ref(), self.core.engine.submit(batch)?)?)
     }
 
-    fn candidates(&mut self, bounds: Bounds) -> Result<Vec<Candidate>, StoreError> {
+    fn candidates(&mut self, scope: &Scope, bounds: Bounds) -> Result<Vec<Candidate>, StoreError> {
         let lacking = restored::marked(self.core.engine.as_ref(), restored::LACKING)?;
         self.core.has_lacking.store(!lacking.is_empty(), Ordering::SeqCst);
-        let present = self.core.packs.list()?;
-        let (evicted, known) = (self.core.packs.list_evicted()?, index::expected_packs(self.core.engine.as_ref())?);
+        let Scope { present, evicted, known, .. } = scope;
         for pack in known.keys().copied() {
             self.core.skip_pack(pack);
             if present.binary_search(&pack).is_err()
@@ -164,7 +185,7 @@ impl<'a> Scan<'a> {
             }
         }
         let mut candidates = Vec::with_capacity(present.len());
-        for pack in present {
+        for &pack in present {
             self.core.skip_pack(pack);
             if self.core.packs.readable(pack)?.is_none() {
                 self.damaged(pack, PACK_HEADER_BYTES as u64, DamageKind::PackShortened);
@@ -173,9 +194,9 @@ impl<'a> Scan<'a> {
             let file_bytes = self.core.packs.file_bytes(pack)?;
             let watermark = index::watermark(self.core.engine.as_ref(), pack)?;
             let expected = known.get(&pack).copied().unwrap_or(0);
-            candidates.push(Candidate { pack, kind: self.pack_kind(pack)?, file_bytes, watermark, expected });
+            candidates.push(Candidate { pack, kind: self.core.pack_kind(pack)?, file_bytes, watermark, expected });
         }
-        for pack in evicted {
+        for &pack in evicted {
             self.core.skip_pack(pack);
             candidates.extend(self.evicted_candidate(pack, known.get(&pack).copied())?);
         }
@@ -200,16 +221,6 @@ impl<'a> Scan<'a> {
         Tally::read(self.core.engine.as_ref(), pack)?.put(&mut batch, pack);
         self.core.engine.submit(batch)?;
         Ok(Some(Candidate { pack, kind: Some(PackKind::Single), file_bytes, watermark, expected: file_bytes }))
-    }
-
-    fn pack_kind(&self, pack: u64) -> Result<Option<PackKind>, StoreError> {
-        let mut bytes = [0; PACK_HEADER_BYTES];
-        let Some(file) = self.core.packs.handle(pack)? else { return Ok(None) };
-        match read_exact_at(&file, &mut bytes, 0) {
-            Ok(()) => Ok(decode_pack_header(&bytes, &self.core.keys)),
-            Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof || is_unreadable(&error) => Ok(None),
-            Err(error) => Err(StoreError::io("reading a pack", &self.core.packs.path(pack), &error)),
-        }
     }
 
     /// Takes in what lies in gaps and behind the watermark. Returns the offset behind the last record.
@@ -425,6 +436,19 @@ impl<'a> Scan<'a> {
         };
         self.core.set_growing(place);
         self.core.packs.open_for_append(place.pack)
+    }
+}
+
+impl Core {
+    /// `None` if its header cannot be read.
+    pub(crate) fn pack_kind(&self, pack: u64) -> Result<Option<PackKind>, StoreError> {
+        let mut bytes = [0; PACK_HEADER_BYTES];
+        let Some(file) = self.packs.handle(pack)? else { return Ok(None) };
+        match read_exact_at(&file, &mut bytes, 0) {
+            Ok(()) => Ok(decode_pack_header(&bytes, &self.keys)),
+            Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof || is_unreadable(&error) => Ok(None),
+            Err(error) => Err(StoreError::io("reading a pack", &self.packs.path(pack), &error)),
+        }
     }
 }
 

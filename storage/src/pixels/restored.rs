@@ -175,6 +175,7 @@ impl PixelStore {
             }
         }
         self.or_end(self.core.packs.adopt(draft, pack))?;
+        self.core.keep_checkpoint();
         self.core.packs.close(pack);
         self.verify_pack(pack).map(|_| true)
     }

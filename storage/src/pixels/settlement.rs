@@ -79,6 +79,11 @@ impl Settlement {
         self.packs.get(&pack).is_none_or(|progress| progress.open.is_empty())
     }
 
+    /// The packs whose watermark is yet to reach their end.
+    pub(crate) fn packs(&self) -> impl Iterator<Item = u64> {
+        self.packs.keys().copied()
+    }
+
     /// The pack is gone.
     pub(crate) fn drop_pack(&mut self, pack: u64) {
         self.packs.remove(&pack);

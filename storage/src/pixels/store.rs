@@ -22,6 +22,7 @@ use crate::pixels::read::{ObjectReader, OpenRecord, READ_BYTES_MAX};
 use crate::pixels::record::{HEADER_BYTES, Header, PackKind, Place, ReceiptId, RecordKind};
 use crate::pixels::recovery::{self, OnRecovered, RecoveryReport, Scan};
 use crate::pixels::restored::Bounds;
+use crate::pixels::scope::Depth;
 use crate::pixels::seal::{Keyring, SALT_BYTES, SiteKey, Stream, random_bytes};
 
 /// Largest object that is written through the group-committed pack, bytes. Larger ones get a pack of their own.
@@ -93,6 +94,20 @@ impl PixelStore {
         tier: Option<Arc<dyn ColdTier>>,
         on_recovered: OnRecovered<'_>,
     ) -> Result<(Self, RecoveryReport), StoreError> {
+        let (store, report) = Self::open_to(Depth::AllPacks, directory, site_key, engine, options, tier, on_recovered)?;
+        store.core.count_totals()?;
+        Ok((store, report))
+    }
+
+    pub(crate) fn open_to(
+        depth: Depth,
+        directory: &Path,
+        site_key: SiteKey,
+        engine: Arc<dyn Engine>,
+        options: StoreOptions,
+        tier: Option<Arc<dyn ColdTier>>,
+        on_recovered: OnRecovered<'_>,
+    ) -> Result<(Self, RecoveryReport), StoreError> {
         create_directory(directory)?;
         let lock = keyfile::lock(directory)?;
         let keys = Keyring::new(site_key);
@@ -102,15 +117,16 @@ impl PixelStore {
             packs.index = Some(engine.clone());
             packs.note_eviction();
         }
-        keyfile::check(directory, &keys, packs.list()?.is_empty())?;
+        keyfile::check(directory, &keys, is_new(directory, &packs)?)?;
         recovery::clear_incoming(&recovery::prepare(directory, INCOMING)?)?;
         partial::clear_broken(&recovery::prepare(directory, PARTIAL)?)?;
         sync_names(directory)?;
         let core = Arc::new(Core::new(directory.to_owned(), options, keys, packs, engine));
-        let (file, report) = Scan::new(&core, on_recovered).run()?;
+        let (file, report) = Scan::new(&core, on_recovered).run(depth)?;
         let appender = Appender::start(Arc::clone(&core), file)?;
         let store = Self { appender, core, _lock: lock };
         store.note_found_at_start(&report.damages)?;
+        store.core.keep_checkpoint();
         Ok((store, report))
     }
 
@@ -119,7 +135,7 @@ impl PixelStore {
         if !directory.join(PACKS).exists() {
             return Ok(());
         }
-        keyfile::check(directory, &Keyring::new(site_key), Packs::open(directory)?.list()?.is_empty())
+        keyfile::check(directory, &Keyring::new(site_key), is_new(directory, &Packs::open(directory)?)?)
     }
 
     /// Stores an object of up to [`SMALL_OBJECT_BYTES_MAX`]; `done` gets the receipt once it is durable. Content that
@@ -412,6 +428,11 @@ impl PixelStore {
         let lock = other._lock.try_clone().expect("the lock file is open");
         Self { appender, core: Arc::clone(&other.core), _lock: lock }
     }
+}
+
+/// Lists the packs only if the key file is missing.
+fn is_new(directory: &Path, packs: &Packs) -> Result<bool, StoreError> {
+    Ok(!directory.join("KEY").exists() && packs.list()?.is_empty())
 }
 
 /// Names that were made just before a kill may be in the page cache only, where the scan would take them for durable.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::PoisonError;
 
 use crate::engine::Batch;
+use crate::pixels::census::Census;
 use crate::pixels::damages;
 use crate::pixels::error::{Damage, DamageKind, StoreError};
 use crate::pixels::hash::ObjectHash;
@@ -42,33 +43,12 @@ impl PixelStore {
 
     /// Notes the packs that are missing or truncated, and the damage that a backup has found. Reads no intact pack.
     pub fn census(&self) -> Result<Space, StoreError> {
-        let (view, packs) = (self.core.engine.as_ref(), &self.core.packs);
-        for pack in packs.take_suspects()? {
-            self.verify_pack(pack)?;
-        }
-        let (expected, evicted, noted) =
-            (index::expected_packs(view)?, packs.list_evicted()?, damages::noted_packs(view)?);
-        let (mut space, has_pending) = (Space::default(), self.has_pending()?);
-        for (pack, expected) in expected {
-            let is_absent = has_pending && !packs.exists(pack);
-            if is_absent && self.is_pending(pack)? {
-                continue;
-            }
-            if evicted.binary_search(&pack).is_ok() || (is_absent && self.is_evicted(pack)?) {
-                (space.evicted_packs, space.evicted_bytes) = (space.evicted_packs + 1, space.evicted_bytes + expected);
-                continue;
-            }
-            let bytes = packs.file_bytes(pack).unwrap_or(0);
-            (space.local_packs, space.local_bytes) = (space.local_packs + 1, space.local_bytes + bytes);
-            let is_short = bytes < expected && !index::is_written_off(view, pack, &(bytes..expected))?;
-            let was_short = noted.binary_search(&pack).is_ok()
-                && damages::notes_of(view, pack)?.iter().any(|it| it.what == DamageKind::PackShortened);
-            if is_short != was_short {
-                self.check_pack(pack, false)?;
+        let mut census = Census::begin(self)?;
+        loop {
+            if let Some(space) = census.step(self)? {
+                return Ok(space);
             }
         }
-        *self.core.space.lock().unwrap_or_else(PoisonError::into_inner) = space;
-        Ok(space)
     }
 
     /// The packs on this disk, with their lengths, from the cursor's pack on.

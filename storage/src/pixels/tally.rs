@@ -5,10 +5,10 @@
 //! 't' pack 8 -> end 8 | saved 8 | awaits conversion 8 | source 8: see `Tally`
 //! 'T'        -> pack 8: the highest pack when a release with compression first opened this index
 //! ```
-//! A pack without a row is from an earlier release. The sums are kept in memory, and counted at each start.
+//! A pack without a row is from an earlier release. The sums are kept in memory, and counted when they are first needed.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{MutexGuard, PoisonError};
 
 use crate::engine::{Batch, EngineError, Ticket, View};
@@ -16,7 +16,8 @@ use crate::pixels::core::Core;
 use crate::pixels::error::StoreError;
 use crate::pixels::index::{self, OBJECTS};
 use crate::pixels::record::{Header, PACK_HEADER_BYTES, Place};
-use crate::pixels::restored::{self, Bounds, mark};
+use crate::pixels::restored::{self, mark};
+use crate::pixels::scope::troubled_packs;
 use crate::pixels::store::PixelStore;
 
 pub(crate) const TALLY: u8 = b't';
@@ -121,6 +122,8 @@ impl TallyChanges {
 #[derive(Default)]
 pub(crate) struct Totals {
     last_earlier: u64,
+    /// The sums cover the packs before this one.
+    counted_until: u64,
     savings: Savings,
     /// The packs that await conversion, with their lengths.
     due: BTreeMap<u64, u64>,
@@ -131,11 +134,10 @@ impl Totals {
         if pack > self.last_earlier { Backlog::Recent } else { Backlog::Earlier }
     }
 
-    pub(crate) fn is_due(&self, pack: u64) -> bool {
-        self.due.contains_key(&pack)
-    }
-
     fn replace(&mut self, pack: u64, before: Tally, after: Tally) {
+        if pack >= self.counted_until {
+            return;
+        }
         let adjust = |sum: &mut u64, before: u64, after: u64| *sum = (*sum + after).saturating_sub(before);
         adjust(&mut self.savings.stored_bytes, before.end, after.end);
         adjust(&mut self.savings.original_bytes, before.end + before.saved, after.end + after.saved);
@@ -162,26 +164,51 @@ impl Core {
         Ok(ticket)
     }
 
-    /// Counts the sums at a start, before a new pack is created.
-    pub(crate) fn count_totals(&self) -> Result<(), StoreError> {
-        let (view, local) = (self.engine.as_ref(), self.packs.list()?);
-        let (mut uncounted, pending) = (index::expected_packs(view)?, Bounds::read(view)?.pending);
-        let mut totals = Totals { last_earlier: self.last_earlier()?, ..Totals::default() };
-        let mut add = |pack: u64, tally: Tally| {
-            let is_pending = || pack <= pending && matches!(restored::pending_bytes(view, pack), Ok(Some(_)));
-            let is_due = tally.is_due && (local.binary_search(&pack).is_ok() || is_pending());
-            totals.replace(pack, Tally::default(), Tally { is_due, ..tally });
-        };
-        index::for_each_row(view, TALLY, |key, value| {
-            if let (Ok(pack), Some(tally)) = (key.try_into().map(u64::from_be_bytes), Tally::decode(value)) {
-                uncounted.remove(&pack);
-                add(pack, tally);
-            }
-        })?;
-        uncounted.into_iter().for_each(|(pack, end)| add(pack, Tally::uncounted(end)));
-        self.skip_pack(totals.last_earlier);
-        *self.totals() = totals;
+    /// Divides the two backlogs at a start, before a new pack is created.
+    pub(crate) fn begin_totals(&self) -> Result<(), StoreError> {
+        let last_earlier = self.last_earlier()?;
+        self.skip_pack(last_earlier);
+        *self.totals() = Totals { last_earlier, ..Totals::default() };
         Ok(())
+    }
+
+    /// Counts the packs that the sums do not cover yet. Writers wait for one page at most.
+    pub(crate) fn count_totals(&self) -> Result<(), StoreError> {
+        if self.totals().counted_until == u64::MAX {
+            return Ok(());
+        }
+        let troubled = troubled_packs(self.engine.as_ref())?;
+        while self.count_page(&troubled)? {
+            std::thread::yield_now();
+        }
+        Ok(())
+    }
+
+    /// Returns whether packs remain.
+    fn count_page(&self, troubled: &BTreeSet<u64>) -> Result<bool, StoreError> {
+        let _turn = self.changing_index();
+        let view = self.engine.as_ref();
+        let from = self.totals().counted_until;
+        if from == u64::MAX {
+            return Ok(false);
+        }
+        let page = index::packs_from(view, from)?;
+        let until = page.next.unwrap_or(u64::MAX);
+        let mut tallies = BTreeMap::from_iter(page.expected.iter().map(|(pack, end)| (*pack, Tally::uncounted(*end))));
+        for (key, value) in view.scan(OBJECTS, &mark(TALLY, from), Some(&mark(TALLY, until)), usize::MAX)? {
+            tallies.extend(index::pack_in(&key).zip(Tally::decode(&value)));
+        }
+        for (&pack, tally) in tallies.iter_mut().filter(|(_, tally)| tally.is_due) {
+            if troubled.contains(&pack) || self.has_stub(pack)? {
+                tally.is_due = self.packs.has_file(pack) || restored::pending_bytes(view, pack)?.is_some();
+            }
+        }
+        let mut totals = self.totals();
+        totals.counted_until = until;
+        for (pack, tally) in tallies {
+            totals.replace(pack, Tally::default(), tally);
+        }
+        Ok(page.next.is_some())
     }
 
     fn last_earlier(&self) -> Result<u64, EngineError> {
@@ -199,13 +226,17 @@ impl Core {
 }
 
 impl PixelStore {
-    /// Reads nothing.
+    /// Reads nothing, once the sums are counted.
     pub fn savings(&self) -> Savings {
+        // The census reports an index that cannot be read.
+        drop(self.core.count_totals());
         self.core.totals().savings
     }
 
     /// Up to `limit` local, complete packs that await conversion, ascending from `from`.
     pub fn packs_to_convert(&self, backlog: Backlog, from: u64, limit: usize) -> Vec<u64> {
+        // The census reports an index that cannot be read.
+        drop(self.core.count_totals());
         let first_recent = self.core.totals().last_earlier + 1;
         let (from, until) = match backlog {
             Backlog::Recent => (from.max(first_recent), u64::MAX),

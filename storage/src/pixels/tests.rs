@@ -21,6 +21,7 @@ mod partials;
 mod reclaim;
 mod repair;
 mod restored;
+mod start;
 
 const TABLES: &[Table] = &[OBJECTS, "catalogue"];
 const MIB: usize = 1024 * 1024;

@@ -46,14 +46,12 @@ impl Archive {
 
     /// Looks for missing packs, and brings the list of damaged studies up to date. Blocks for the disk.
     pub fn find_damaged_studies(&self) -> anyhow::Result<()> {
-        self.update_findings(true)
+        self.pixels.census()?;
+        self.update_findings()
     }
 
-    pub(super) fn update_findings(&self, with_census: bool) -> anyhow::Result<()> {
+    pub(super) fn update_findings(&self) -> anyhow::Result<()> {
         let _one_at_a_time = locked(&self.condition().naming);
-        if with_census {
-            self.pixels.census()?;
-        }
         let places: Vec<Place> = self.disk_damage()?.iter().map(|it| it.place).collect();
         let known = locked(&self.condition().findings).clone();
         let has_moved =
