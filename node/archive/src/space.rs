@@ -263,6 +263,29 @@ mod tests {
         }
     }
 
+    #[test]
+    fn an_old_pack_is_a_candidate_only_after_a_deletion() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let engine = testing::engine();
+        let archive = open(engine.clone(), folder.path());
+        let receipt = archive.pixels.store_and_wait(b"image", b"").expect("stored");
+        archive.pixels.settled(receipt.id);
+        // Ends the one pass over all packs.
+        archive.pixels.date_deletions(1).expect("the index");
+        archive.pixels.blank(1, 1).expect("nothing to blank");
+        drop(archive);
+        // A newer pack, after which the start continues.
+        let packs = folder.path().join("packs");
+        let header = std::fs::read(packs.join("0000000001.pack")).expect("a pack");
+        std::fs::write(packs.join("0000001000.pack"), &header[..32]).expect("written");
+        let archive = open(engine, folder.path());
+        let candidates = || archive.compaction_candidates(&mut Round::default()).expect("the index");
+        assert_eq!(candidates(), [0_u64; 0]);
+        archive.pixels.forget_and_wait(&receipt.hash, b"").expect("forgotten");
+        archive.pixels.date_deletions(2).expect("the index");
+        assert_eq!(candidates(), [1]);
+    }
+
     #[tokio::test]
     async fn dropped_evidence_frees_its_space_once_no_other_copy_has_it() {
         let folder = tempfile::tempdir().expect("a folder");
