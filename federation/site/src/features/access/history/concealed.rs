@@ -70,12 +70,20 @@ impl History {
         &self,
         caller: &Caller,
         person: &Person,
+        own: &[StudyRecord],
         entries: &mut Vec<HistoryEntry>,
     ) -> Result<()> {
         // Strangers share a placeholder, so the ledger lists nothing under one either.
         let identifiers = Vec::from_iter(person.identifiers.iter().filter(|it| it.defect().is_none()).cloned());
+        let identified;
+        let own = if identifiers.len() == person.identifiers.len() {
+            own
+        } else {
+            identified = self.identities.studies_in_history(&identifiers)?;
+            identified.as_slice()
+        };
         let (is_cut_off, lacks_keys) = (is_cut_off(self.clock.freshness_ms()), lacks_keys(&person.gaps));
-        for study in self.identities.studies_in_history(&identifiers)?.iter().filter(|it| caller.may_see(&it.site)) {
+        for study in own.iter().filter(|it| caller.may_see(&it.site)) {
             let (uid, listed) = (&study.description.study, entries.len());
             let is_due = is_cut_off || !matches!(study.phase, Phase::Receiving { .. });
             if (lacks_keys || (is_due && self.registrations.is_awaited(uid)?))
@@ -95,11 +103,10 @@ impl History {
     pub(super) fn add_concealed(
         &self,
         caller: &Caller,
-        person: &Person,
+        own: &[StudyRecord],
         unregistered: &[CopyId],
         entries: &mut Vec<HistoryEntry>,
     ) -> Result<()> {
-        let own = self.identities.studies_in_history(&person.identifiers)?;
         for study in own.iter().filter(|it| caller.may_see(&it.site)) {
             let uid = &study.description.study;
             if self.classifier.visibility(study)?.max(self.classifier.published(uid)?) != VisibilityClass::Open {

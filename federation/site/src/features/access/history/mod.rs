@@ -6,6 +6,7 @@
 //! - [`UnreadableRecords`] remembers records that their author wrote wrongly
 
 mod concealed;
+mod filed;
 pub(crate) mod held;
 mod newer;
 pub(crate) mod prompt;

@@ -1,7 +1,8 @@
 //! A patient's studies at all sites. An answer never claims that there is no history: it says what was found under an
 //! identifier, as of when, and what could not be found out.
 
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tessera_clinical::recognition::Assessed;
@@ -12,6 +13,7 @@ use tessera_federation::wire::v1::StudyShown;
 use tessera_policy::{Identifier, PersonName, VisibilityClass};
 
 use super::concealed::{is_cut_off, lacks_keys};
+use super::filed::Filed;
 use super::recognitions::{Recognitions, RecordedDecision};
 use crate::catalogue::copies::{self, CopyId, CopyRecord, Shown};
 use crate::catalogue::{self, Catalogue, Description, StudyRecord};
@@ -132,14 +134,15 @@ impl History {
         self.prompts.restore(&person.found.studies).await?;
         let (this, caller) = (self.clone(), caller.clone());
         let assemble = move || -> Result<(PatientHistory, String)> {
-            let history = this.assemble(&caller, patient, &person)?;
-            let stamp = this.stamp(&caller, &person, &history.studies)?;
+            let filed = this.filed(&caller, &person)?;
+            let history = this.assemble(&caller, patient, &person, &filed)?;
+            let stamp = this.stamp(&caller, &person, &filed, &history.studies)?;
             Ok((history, stamp))
         };
         self.runtime.offload(assemble).await
     }
 
-    fn assemble(&self, caller: &Caller, patient: Identifier, person: &Person) -> Result<PatientHistory> {
+    fn assemble(&self, caller: &Caller, patient: Identifier, person: &Person, filed: &Filed) -> Result<PatientHistory> {
         let unregistered = self.unregistered_copies(person)?;
         let view = self.copies.validity.consents.view_from(&caller.site, person, self.clock.now())?;
         let mut studies = Vec::new();
@@ -148,9 +151,10 @@ impl History {
                 studies.extend(self.entry(caller, &view, person, study)?);
             }
         }
-        self.add_concealed(caller, person, &unregistered, &mut studies)?;
-        let awaited = self.unregistered(caller, person, &studies)?;
-        self.add_unindexed(caller, person, &mut studies)?;
+        let own = self.identities.studies_in_history(&person.identifiers)?;
+        self.add_concealed(caller, &own, &unregistered, &mut studies)?;
+        let awaited = self.unregistered(filed, &studies);
+        self.add_unindexed(caller, person, &own, &mut studies)?;
         // With nothing searched and nothing to list, an answer would read as "no history".
         if let Some(Gap::Identifier { error, .. }) =
             person.gaps.first().filter(|_| person.keys.is_empty() && studies.is_empty())
@@ -270,7 +274,11 @@ impl History {
         let Some(uid) = entry.study.as_ref().map(|shown| shown.study_uid.clone()) else { return Ok(()) };
         let (uid, view, studies) = (uid.as_str(), self.catalogue.view(), &person.found.studies);
         // A copy that cannot be checked is not shown; fetching it says why.
-        let is_open = |copy: &CopyRecord| matches!(self.copies.why_closed_to(caller, copy, None), Ok(None));
+        let decided = RefCell::new(BTreeMap::<CopyId, bool>::new());
+        let is_open = |copy: &CopyRecord| {
+            let decide = || matches!(self.copies.why_closed_to(caller, copy, None), Ok(None));
+            *decided.borrow_mut().entry(copy.id.clone()).or_insert_with(decide)
+        };
         let is_patients = |copy: &CopyId| {
             // A case's or a referral's copy from before the study's registration names no patient.
             let is_of_case = copy.revision == tessera_federation::wire::v2::UNREGISTERED
@@ -307,28 +315,14 @@ impl History {
         Ok(())
     }
 
-    /// The person's identifiers, and those that this node's crosswalk pairs with them.
-    pub(super) fn linked_identifiers(&self, person: &Person) -> Result<BTreeSet<Identifier>> {
-        let mut linked: BTreeSet<Identifier> = person.identifiers.iter().cloned().collect();
-        for identifier in &person.identifiers {
-            linked.extend(self.identities.supported_pairs(identifier)?);
-        }
-        Ok(linked)
-    }
-
     /// Counts the person's studies in this archive that are not in the ledger yet.
-    fn unregistered(&self, caller: &Caller, person: &Person, listed: &[HistoryEntry]) -> Result<Option<Gap>> {
-        let locals = self.linked_identifiers(person)?;
+    fn unregistered(&self, filed: &Filed, listed: &[HistoryEntry]) -> Option<Gap> {
         let own =
             listed.iter().filter(|entry| self.config.is_own(&entry.site)).filter_map(|entry| entry.study.as_ref());
-        let (own, mut count): (BTreeSet<&str>, _) = (own.map(|study| study.study_uid.as_str()).collect(), 0);
-        for local in &locals {
-            let visible = self.identities.studies_of(local)?.into_iter().filter(|study| caller.may_see(&study.site));
-            for uid in visible.map(|study| study.description.study) {
-                count += usize::from(!own.contains(uid.as_str()) && self.registrations.is_awaited(&uid)?);
-            }
-        }
-        Ok((count > 0).then_some(Gap::Unregistered { count, quiet_period_ms: self.config.quiet_period_ms }))
+        let own: BTreeSet<&str> = own.map(|study| study.study_uid.as_str()).collect();
+        let awaited = filed.values().flat_map(|studies| &studies.awaited);
+        let count = awaited.filter(|uid| !own.contains(uid.as_str())).count();
+        (count > 0).then_some(Gap::Unregistered { count, quiet_period_ms: self.config.quiet_period_ms })
     }
 }
 

@@ -9,6 +9,7 @@ use tessera_federation::RecordId;
 use tessera_federation::wire::Format;
 use tessera_policy::Identifier;
 
+use super::filed::Filed;
 use super::{History, HistoryEntry};
 use crate::catalogue::{self, copies::Closed};
 use crate::features::persons::{IDENTIFIERS_MAX, Person};
@@ -25,6 +26,20 @@ type Listed = (RecordId, Vec<Ground>);
 struct OwnStudies {
     patient_ids: Vec<Identifier>,
     count: usize,
+}
+
+impl OwnStudies {
+    fn of(filed: &Filed) -> Self {
+        let mut own = Self { patient_ids: Vec::new(), count: 0 };
+        for (identifier, studies) in filed {
+            let is_patient_id = !identifier.kind().is_person_wide() && identifier.defect().is_none();
+            if is_patient_id && own.patient_ids.len() < IDENTIFIERS_MAX {
+                own.patient_ids.push(identifier.clone());
+                own.count += studies.registered;
+            }
+        }
+        own
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -49,9 +64,15 @@ fn read(stamp: &str) -> Option<Stamp> {
 }
 
 impl History {
-    pub(super) fn stamp(&self, caller: &Caller, person: &Person, studies: &[HistoryEntry]) -> Result<String> {
+    pub(super) fn stamp(
+        &self,
+        caller: &Caller,
+        person: &Person,
+        filed: &Filed,
+        studies: &[HistoryEntry],
+    ) -> Result<String> {
         let (current, mut listed) = (person.found.current(), Vec::<Listed>::new());
-        let own = self.own_studies(caller, person)?;
+        let own = OwnStudies::of(filed);
         let mut bytes = encode(&own).len();
         for entry in studies.iter().rev() {
             let mut grounds = self.links_to(person, entry);
@@ -73,22 +94,10 @@ impl History {
         Ok(BASE64URL_NOPAD.encode(&encode(&Stamp { listed, own, is_partial, mac })))
     }
 
-    fn own_studies(&self, caller: &Caller, person: &Person) -> Result<OwnStudies> {
-        let mut linked = self.linked_identifiers(person)?;
-        linked.retain(|identifier| !identifier.kind().is_person_wide() && identifier.defect().is_none());
-        let patient_ids = Vec::from_iter(linked.into_iter().take(IDENTIFIERS_MAX));
-        Ok(OwnStudies { count: self.count_registered(caller, &patient_ids)?, patient_ids })
-    }
-
     fn count_registered(&self, caller: &Caller, patient_ids: &[Identifier]) -> Result<usize> {
         let mut count = 0;
         for patient in patient_ids {
-            for study in self.identities.studies_of(patient)? {
-                let is_own = caller.may_see(&study.site) && study.fetched_from.is_none();
-                if is_own && !self.registrations.is_awaited(&study.description.study)? {
-                    count += 1;
-                }
-            }
+            count += self.filed_under(caller, patient)?.registered;
         }
         Ok(count)
     }
