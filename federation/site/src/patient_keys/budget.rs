@@ -4,9 +4,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use tessera_consensus::UnixMillis;
-use tessera_federation::blind::{OverBudget, Pool, Priority, Spent};
+use tessera_federation::blind::{Allowance, Pool, Priority, Spent};
 
-use super::{Allowances, KeyError};
+use super::need::Demand;
+use super::{Allowances, KeyError, Need};
+use crate::clock::year_of;
 use crate::store::{Store, tables};
 use crate::{Result, lock};
 
@@ -44,13 +46,15 @@ pub struct LookupBudget {
     allowances: Arc<Allowances>,
     store: Arc<Store>,
     spent: Mutex<Spent>,
+    /// Locked after `spent`.
+    demand: Mutex<Demand>,
     refusals: AtomicU64,
 }
 
 impl LookupBudget {
     pub(crate) fn open(allowances: Arc<Allowances>, store: Arc<Store>) -> Result<Self> {
         let spent = Mutex::new(KEYS_SPENT.get(&store, &())?.unwrap_or_default());
-        Ok(Self { allowances, store, spent, refusals: AtomicU64::new(0) })
+        Ok(Self { allowances, store, spent, demand: Mutex::default(), refusals: AtomicU64::new(0) })
     }
 
     /// `None` if no budget applies: on a node on its own, and on a regulator's.
@@ -74,20 +78,38 @@ impl LookupBudget {
     }
 
     /// Charges one key of each year. Returns the pool that paid, if a budget applies.
-    pub(crate) fn charge(&self, years: &[u16], priority: Priority) -> Result<Option<Pool>> {
+    pub(crate) fn charge(&self, years: &[u16], need: impl Into<Need>) -> Result<Option<Pool>> {
+        let need: Need = need.into();
         let now = self.allowances.now();
         let Some(allowance) = self.allowances.of(&self.allowances.ledger.node(), now)? else { return Ok(None) };
         let mut spent = lock(&self.spent);
+        let mut demand = lock(&self.demand);
         spent.roll(now);
-        let pool =
-            spent.charge(years, priority, allowance).map_err(
-                |OverBudget { allowed, resets_at, .. }| match priority {
-                    Priority::Backfill => KeyError::BackfillPaused { allowed, resets_at },
-                    _ => self.refused(priority, KeyError::BudgetExhausted { allowed, resets_at, retry_in_ms: None }),
-                },
-            )?;
+        demand.roll(spent.resets_at());
+        let is_contested = years.contains(&year_of(now));
+        let backfill = if is_contested { demand.limit(need, allowance.backfill) } else { allowance.backfill };
+        let priority = need.priority();
+        let pool = match spent.charge(years, priority, Allowance { backfill, ..allowance }) {
+            Ok(pool) => pool,
+            Err(over) if priority == Priority::Backfill => {
+                return Err(KeyError::BackfillPaused { allowed: allowance.backfill, resets_at: over.resets_at }.into());
+            }
+            Err(over) => {
+                let error =
+                    KeyError::BudgetExhausted { allowed: over.allowed, resets_at: over.resets_at, retry_in_ms: None };
+                return Err(self.refused(priority, error).into());
+            }
+        };
+        if is_contested {
+            demand.charge(need);
+        }
         self.save(&spent);
         Ok(Some(pool))
+    }
+
+    /// Sets whether follow-ups wait for keys, which then go before other background work.
+    pub(crate) fn set_follow_ups_waiting(&self, is_any_waiting: bool) {
+        lock(&self.demand).do_follow_ups_wait = is_any_waiting;
     }
 
     /// Restarts the count, because a false day would not end.
@@ -97,9 +119,12 @@ impl LookupBudget {
         self.save(&spent);
     }
 
-    pub(super) fn refund(&self, years: &[u16], pool: Pool) {
+    pub(super) fn refund(&self, years: &[u16], pool: Pool, need: Need) {
+        let this_year = year_of(self.allowances.now());
+        let this_years_keys = years.iter().filter(|year| **year == this_year).count();
         let mut spent = lock(&self.spent);
         spent.refund(years, pool);
+        lock(&self.demand).refund(need, this_years_keys as u64);
         self.save(&spent);
     }
 

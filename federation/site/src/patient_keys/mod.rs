@@ -11,6 +11,7 @@ mod cooldown;
 mod dealer;
 mod evaluator;
 mod key_counts;
+mod need;
 mod recent;
 mod site_share;
 mod threshold;
@@ -37,6 +38,7 @@ use cooldown::{Cooldown, Cooldowns};
 pub use dealer::KeyDealer;
 pub use evaluator::KeyEvaluator;
 pub(crate) use key_counts::KeyCount;
+pub(crate) use need::Need;
 use recent::RecentKeys;
 pub use tessera_federation::blind::Priority;
 
@@ -207,7 +209,13 @@ impl PatientKeys {
         priority: Priority,
     ) -> Result<Vec<IdentifierKey>> {
         let years = self.ledger.domain().founding_year..=self.last_year_in_ledger()?;
-        self.of_years(identifier, years, caching, priority).await
+        self.of_years(identifier, years, caching, priority.into()).await
+    }
+
+    /// [`Self::for_reading_as`] for one of this site's patients, when nobody waits for the answer.
+    pub(crate) async fn for_background(&self, identifier: &Identifier, need: Need) -> Result<Vec<IdentifierKey>> {
+        let years = self.ledger.domain().founding_year..=self.last_year_in_ledger()?;
+        self.of_years(identifier, years, Caching::Store, need).boxed().await
     }
 
     /// [`Self::for_reading_as`] for a pass over the archive. Without the core, all keys must be cached.
@@ -217,7 +225,7 @@ impl PatientKeys {
                 return Err(KeyError::not_known().into());
             }
         }
-        self.for_reading_as(identifier, Caching::Store, Priority::Backfill).boxed().await
+        self.for_background(identifier, Need::Survey).await
     }
 
     /// [`Self::for_writing_as`] for live work.
@@ -235,7 +243,7 @@ impl PatientKeys {
             Some(_) => newest_year_with_key(&self.ledger, self.this_year())?,
             None => self.this_year().min(self.last_known_year()?),
         };
-        let error = match self.of_years(identifier, year..=year, Caching::Store, priority).await {
+        let error = match self.of_years(identifier, year..=year, Caching::Store, priority.into()).await {
             Ok(keys) => return keys.into_iter().next().ok_or_else(|| SiteError::inconsistent("no key for this year")),
             Err(paused @ SiteError::Keys(KeyError::BackfillPaused { .. })) => return Err(paused),
             Err(error) => error,
@@ -313,7 +321,7 @@ impl PatientKeys {
         identifier: &Identifier,
         years: RangeInclusive<u16>,
         caching: Caching,
-        priority: Priority,
+        need: Need,
     ) -> Result<Vec<IdentifierKey>> {
         if self.ledger.is_observer() {
             return Err(KeyError::Observer.into());
@@ -331,12 +339,10 @@ impl PatientKeys {
                 }
             }
             if !missing.is_empty() {
-                unstored.extend(self.request(missing, priority).await?);
+                unstored.extend(self.request(missing, need).await?);
             }
-            match caching {
-                _ if unstored.is_empty() => {}
-                Caching::Store => self.cache(identifier, &unstored)?,
-                Caching::Forget => lock(&self.recent).insert(identifier, &unstored, now_ms),
+            if !unstored.is_empty() {
+                self.remember(identifier, &unstored, caching)?;
             }
             keys.extend(unstored);
         }
@@ -345,16 +351,16 @@ impl PatientKeys {
     }
 
     /// Obtains keys from the core within the budget. A request that fails costs nothing.
-    async fn request(&self, mut wanted: Vec<KeyAsk>, priority: Priority) -> Result<Vec<IdentifierKey>> {
+    async fn request(&self, mut wanted: Vec<KeyAsk>, need: Need) -> Result<Vec<IdentifierKey>> {
         let sharings = self.sharings_for(&mut wanted)?;
         if wanted.is_empty() {
             return Ok(Vec::new());
         }
         let years: Vec<u16> = wanted.iter().map(|ask| ask.year).collect();
-        let pool = self.budget.charge(&years, priority)?;
-        let keys = self.ask(wanted, &sharings, priority).await;
+        let pool = self.budget.charge(&years, need)?;
+        let keys = self.ask(wanted, &sharings, need.priority()).await;
         if let Some(pool) = pool.filter(|_| keys.is_err()) {
-            self.budget.refund(&years, pool);
+            self.budget.refund(&years, pool, need);
         }
         keys
     }
@@ -434,7 +440,11 @@ impl PatientKeys {
         exhausted.map_or(KeyError::CoreUnreachable { last }, refused).into()
     }
 
-    fn cache(&self, identifier: &Identifier, keys: &[IdentifierKey]) -> Result<()> {
+    fn remember(&self, identifier: &Identifier, keys: &[IdentifierKey], caching: Caching) -> Result<()> {
+        if caching == Caching::Forget {
+            lock(&self.recent).insert(identifier, keys, self.runtime.monotonic().0);
+            return Ok(());
+        }
         let mut batch = Batch::new();
         for key in keys {
             let secret = Zeroizing::new(key.secret_bytes().to_vec());

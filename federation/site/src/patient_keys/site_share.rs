@@ -42,6 +42,14 @@ impl PatientKeys {
         Ok(self.budget.usage()?.is_some_and(|it| self.shares.is_on_reserve(level_of(&it)) && it.live.remaining() > 0))
     }
 
+    /// Whether the live pool has so many more keys without touching the sites' reserved ones.
+    pub(super) fn has_common_room(&self, keys: usize) -> Result<bool> {
+        let Some(usage) = self.budget.usage()? else { return Ok(true) };
+        let level = level_of(&usage);
+        let total = level.used + keys;
+        Ok(total <= level.max && self.shares.is_common(total, level.max))
+    }
+
     fn is_known(&self, identifier: &Identifier) -> Result<bool> {
         let (year, recent) =
             (self.last_year_in_ledger()?, lock(&self.recent).get(identifier, self.runtime.monotonic().0));

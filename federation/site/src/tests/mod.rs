@@ -34,6 +34,7 @@ mod groups;
 mod handover;
 mod harness;
 mod history;
+mod history_cost;
 mod index_keys;
 mod indexes;
 mod issuer_scoping;

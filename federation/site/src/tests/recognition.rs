@@ -3,6 +3,7 @@
 mod assumptions;
 mod examinations;
 mod follow_ups;
+mod new_year;
 mod outcomes;
 mod proper_care;
 

@@ -113,6 +113,11 @@ impl Awaited {
         Ok(())
     }
 
+    /// The newest year whose keys gave tags.
+    pub const fn year(&self) -> Option<u16> {
+        self.year
+    }
+
     pub fn has_present_year(&self, ledger: &Ledger) -> Result<bool> {
         Ok(self.year >= Some(present_year_in(ledger)?))
     }

@@ -17,7 +17,7 @@ use crate::features::policy::LookupGate;
 use crate::features::provenance::Ground;
 use crate::features::registration::Registrations;
 use crate::ledger::Ledger;
-use crate::patient_keys::{Caching, PatientKeys, Priority};
+use crate::patient_keys::{Caching, KeyError, Need, PatientKeys, Priority};
 use crate::ports::Runtime;
 use crate::{Caller, Result, SiteConfig, SiteError};
 
@@ -149,6 +149,10 @@ struct Search {
     seen: BTreeSet<Identifier>,
     /// Identifiers that other sites' patients share, under which only this node's studies count.
     own_only: BTreeSet<Identifier>,
+    /// What this node's own records link to each identifier whose keys were requested ahead.
+    linked_here: BTreeMap<Identifier, Vec<Identifier>>,
+    /// Why the core did not answer that request. Further identifiers do not wait for it again.
+    outage: Option<SiteError>,
 }
 
 impl Search {
@@ -176,7 +180,7 @@ enum Use {
     History,
     OrderCheck,
     /// Nobody waits for it, so it takes only backfill keys.
-    Background,
+    Background(Need),
     /// It may serve an emergency or a withdrawal, so the site's share of the keys does not limit it.
     Other,
 }
@@ -220,8 +224,13 @@ impl Persons {
     }
 
     /// The node's own lookup of one of its patients, whose identifier has no defect. The caller logs it.
-    pub(crate) async fn look_up_in_background(&self, node: &Caller, patient: &Identifier) -> Result<Person> {
-        self.collect(node, patient, Occasion::History, Use::Background).await
+    pub(crate) async fn look_up_in_background(
+        &self,
+        node: &Caller,
+        patient: &Identifier,
+        need: Need,
+    ) -> Result<Person> {
+        self.collect(node, patient, Occasion::History, Use::Background(need)).await
     }
 
     /// Reads the consents under an earlier lookup's identifiers, with the keys that this node still has.
@@ -283,9 +292,19 @@ impl Persons {
         let priority = if is_urgent { Priority::Urgent } else { Priority::Live };
         let (mut search, mut person) = (self.start(typed, occasion).await?, Person::default());
         while let Some(identifier) = search.queue.pop_front() {
-            let keys = match used_for {
-                Use::Background => self.keys.for_survey(&identifier, true).await,
-                Use::Other => self.keys.for_reading_as(&identifier, Caching::Forget, priority).await,
+            if !matches!(used_for, Use::Background(_)) && !search.linked_here.contains_key(&identifier) {
+                Box::pin(self.request_keys_ahead(&mut search, &identifier)).await?;
+            }
+            // A smaller request may still succeed, which matters for the first identifier and for urgent work.
+            let must_ask = is_urgent || person.identifiers.is_empty();
+            let outage = match &search.outage {
+                Some(outage) if !must_ask && !self.keys.has_all_at_hand(&identifier)? => Some(outage.clone()),
+                _ => None,
+            };
+            let keys = match (outage, used_for) {
+                (Some(outage), _) => Err(outage),
+                (None, Use::Background(need)) => self.keys.for_background(&identifier, need).await,
+                (None, Use::Other) => self.keys.for_reading_as(&identifier, Caching::Forget, priority).await,
                 _ if self.keys.is_on_reserve()? && self.may_be_emergency(caller, typed)? => {
                     self.keys.charged_to(&caller.site, &identifier, Caching::Forget).await
                 }
@@ -322,7 +341,7 @@ impl Persons {
                 search.own_only.insert(unscoped.clone());
                 search.queue.push_back(unscoped);
             }
-            for step in self.links_from(&identifier, &found)? {
+            for step in self.links_from(&search, &identifier, &found)? {
                 search.follow(&mut person, &identifier, step);
             }
             self.unreadable.record(&found.problems, self.runtime.monotonic());
@@ -340,18 +359,52 @@ impl Persons {
             true => queue.push_back(typed.clone()),
             false => self.input.ensure_identifies(&queue[0]).await?,
         }
-        Ok(Search { seen: queue.iter().cloned().collect(), queue, own_only: BTreeSet::new() })
+        let seen = queue.iter().cloned().collect();
+        Ok(Search { seen, queue, own_only: BTreeSet::new(), linked_here: BTreeMap::new(), outage: None })
+    }
+
+    /// Requests together the keys of all identifiers that the search is already known to reach: `next`, those in the
+    /// queue, and those that this node's own records link to them. Another site's link shows only under these keys.
+    async fn request_keys_ahead(&self, search: &mut Search, next: &Identifier) -> Result<()> {
+        let mut ahead = vec![next.clone()];
+        ahead.extend(search.queue.iter().cloned());
+        let mut reached = search.seen.clone();
+        let mut position = 0;
+        while let Some(identifier) = ahead.get(position).cloned() {
+            position += 1;
+            let linked = match search.linked_here.remove(&identifier) {
+                Some(linked) => linked,
+                None => self.links.linked_here(&identifier)?,
+            };
+            for other in &linked {
+                if reached.len() < IDENTIFIERS_MAX && reached.insert(other.clone()) {
+                    ahead.push(other.clone());
+                }
+            }
+            search.linked_here.insert(identifier, linked);
+        }
+        if search.outage.is_some() {
+            return Ok(());
+        }
+        match self.keys.prefetch_person(&ahead).await {
+            Err(outage @ SiteError::Keys(KeyError::CoreUnreachable { .. })) => search.outage = Some(outage),
+            // Each identifier then asks for its own keys, and reports why it gets none.
+            Err(error) => tracing::debug!(%error, "failed to obtain a batch of keys"),
+            Ok(()) => {}
+        }
+        Ok(())
     }
 
     /// The identifiers that are linked to this one, each with the site that says so. The ledger does not name the other
     /// end of a link under a patient ID, so this node's own links come from its records.
-    fn links_from(&self, identifier: &Identifier, found: &History) -> Result<Vec<Step>> {
+    fn links_from(&self, search: &Search, identifier: &Identifier, found: &History) -> Result<Vec<Step>> {
         let own = &self.config.default_site().id;
-        let local = self
-            .links
-            .linked_here(identifier)?
-            .into_iter()
-            .map(|other| (other.clone(), own.clone(), Ground::Row(identifier.clone(), other)));
+        let linked_here = match search.linked_here.get(identifier) {
+            Some(linked) => linked.clone(),
+            None => self.links.linked_here(identifier)?,
+        };
+        let local =
+            linked_here.into_iter().map(|other| (other.clone(), own.clone(), Ground::Row(identifier.clone(), other)));
         let in_force = found.links.iter().filter(|link| link.ended.is_none());
         let named = in_force.filter_map(|link| {
             Some((link.details.other.clone()?, link.details.site.clone(), Ground::Link(link.place.tag)))

@@ -16,6 +16,7 @@ use crate::clock::year_of;
 use crate::features::audit::{Action, Event};
 use crate::features::persons::Awaited;
 use crate::features::recognition::{Existed, Hindsight, PastOrder};
+use crate::patient_keys::Need;
 use crate::retry::{Round, retry_on_error};
 use crate::store::Cursor;
 use crate::text::Message;
@@ -103,7 +104,8 @@ impl Examinations {
         if !self.ledger.has_protocol_2()? {
             return Ok(Some(Answer { existed: Existed::Unknown, watched, priors: None }));
         }
-        let person = persons.look_up_in_background(&node, &patient).await?;
+        let need = if last.due.is_some() { Need::Backfill } else { Need::Correction };
+        let person = persons.look_up_in_background(&node, &patient, need).await?;
         // A renewal keeps the answer unless something was written, so that today's catalogue does not judge the past.
         if let Some(answer) = last.answer.clone().filter(|_| last.due.is_none() && person.gaps.is_empty()) {
             let mut extended = last.watched.clone();

@@ -20,15 +20,18 @@ use crate::features::orders::BOOKED_STUDIES;
 use crate::features::persons::{Awaited, Gap, Person};
 use crate::features::recognition::is_temporary;
 use crate::features::visibility::{Audience, Extent, SiteView};
+use crate::patient_keys::Need;
 use crate::retry::retry_on_error;
 use crate::text::Message;
-use crate::{Caller, DAY_MS, Result};
+use crate::{Caller, DAY_MS, Result, SiteError};
 
 const RETRY_MS_MIN: u64 = 2_000;
 /// The longest pause is a little over an hour.
 const DOUBLINGS_MAX: u32 = 11;
 /// For this long after its window, a follow-up takes each new year's keys.
 const WATCHED_DAYS: i32 = 365;
+/// A year's keys come into use with its first ledger entry, and only once the core has generated them.
+const NEW_KEY_WAIT_MS: u64 = 3_600_000;
 
 /// One of the patient's other studies.
 struct Candidate {
@@ -44,10 +47,14 @@ struct Candidate {
 /// A search's result, and the examination whose site is to learn of the advice.
 type Searched = (Check, Option<(SiteId, String)>);
 
-/// The next year's records lie under other tags.
-fn renewal(window: Window, now: UnixMillis) -> Option<UnixMillis> {
-    let new_year = Day::new(i32::from(year_of(now)) + 1, 1, 1).filter(|it| *it <= window.until.plus(WATCHED_DAYS))?;
-    Some(UnixMillis(number_of(new_year) * DAY_MS))
+/// When the keys of the year after `watched` are needed, because that year's records lie under other tags.
+fn renewal(window: Window, watched: u16, now: UnixMillis) -> Option<UnixMillis> {
+    let new_year = Day::new(i32::from(watched.min(year_of(now))) + 1, 1, 1)?;
+    if new_year > window.until.plus(WATCHED_DAYS) {
+        return None;
+    }
+    let begins = UnixMillis(number_of(new_year) * DAY_MS);
+    Some(if begins > now { begins } else { now.plus_ms(NEW_KEY_WAIT_MS) })
 }
 
 impl FollowUps {
@@ -76,7 +83,14 @@ impl FollowUps {
     }
 
     pub(super) async fn check(self: &Arc<Self>, seen: FollowUp, now: UnixMillis) -> Result<()> {
-        let searched = self.search(&seen, now).await.or_else(|it| retry_on_error(Err(it), "a check").map(|_| None))?;
+        let searched = match self.search(&seen, now).await {
+            Ok(searched) => searched,
+            Err(SiteError::Keys(_)) => {
+                self.pause_queue(now);
+                return self.offload(move |this| this.enqueue(&seen)).await;
+            }
+            Err(error) => retry_on_error(Err(error), "a check").map(|_| None)?,
+        };
         self.offload(move |this| this.conclude(&seen, searched, now)).await
     }
 
@@ -94,19 +108,27 @@ impl FollowUps {
             };
             let is_same = it.check.found.as_ref().map(|it| &it.study) == check.found.as_ref().map(|it| &it.study);
             it.check = check;
+            if it.is_fulfilled_here() {
+                it.check.next = None;
+            }
             it.is_acknowledged = it.is_acknowledged && is_same && it.is_fulfilled();
             self.exempt(batch, it, exempted)
         })
     }
 
-    /// `None` while some of the patient's keys or records are unavailable.
+    /// `None` while some of the patient's records are unavailable. It fails if a key is.
     async fn search(self: &Arc<Self>, it: &FollowUp, now: UnixMillis) -> Result<Option<Searched>> {
         let (node, watched) = (Caller::anonymous(it.site.clone()), Awaited::from_now(&self.ledger));
         // Strangers share a placeholder, so nothing is searched under one.
         let person = match it.patient.defect().is_some() {
             true => Person::default(),
-            false => self.persons.look_up_in_background(&node, &it.patient).await?,
+            false => self.persons.look_up_in_background(&node, &it.patient, Need::FollowUp).await?,
         };
+        for gap in &person.gaps {
+            if let Gap::Identifier { error, .. } = gap {
+                return Err(error.clone());
+            }
+        }
         if person.gaps.iter().any(is_temporary) {
             return Ok(None);
         }
@@ -136,11 +158,12 @@ impl FollowUps {
         let mut check = Check {
             identifiers: person.identifiers.clone(),
             denials: denials.iter().map(|it| it.details.consent).collect(),
-            next: renewal(window, now).into_iter().chain(overdue).min(),
             watched,
             ..Check::default()
         };
         check.watched.add_everything(&self.ledger, person)?;
+        let renewal = check.watched.year().and_then(|year| renewal(window, year, now));
+        check.next = renewal.into_iter().chain(overdue).min();
         if self.assessor.identities.is_under_review(&source)? {
             check.lacks.insert(Lack::InDoubt);
             return Ok(Some((check, None)));

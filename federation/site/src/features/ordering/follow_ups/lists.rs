@@ -60,8 +60,15 @@ impl FollowUps {
     pub(super) fn is_unchecked(&self, it: &FollowUp) -> Result<bool> {
         Ok(it.check.lacks.contains(&Lack::Unchecked)
             || it.check.next.is_some_and(|at| at <= self.certified())
+            || self.awaits_renewal(it)?
             || self.assessor.clock.freshness_ms().is_none_or(|age| age > STALE_MS)
             || (self.read.load(Ordering::SeqCst) != self.ledger.replica().size().0 && self.has_news(&it.check)?))
+    }
+
+    /// Whether it is still watched, but not under the keys that other sites now write with.
+    fn awaits_renewal(&self, follow_up: &FollowUp) -> Result<bool> {
+        let check = &follow_up.check;
+        Ok(check.next.is_some() && check.watched.year().is_some() && !check.watched.has_present_year(&self.ledger)?)
     }
 
     fn may_show(&self, caller: &Caller, it: &FollowUp, found: &Performed) -> Result<bool> {

@@ -4,6 +4,7 @@
 //!
 //! - `advice` derives a study's follow-ups from its current reports
 //! - `checks` looks for the examination, and `worker` repeats that when the ledger or the catalogue has news
+//! - `key_queue` orders the searches that need keys from the core, as all do after New Year
 //! - `exemptions` tells the performing site, which then counts no needless repeat
 //! - `former` keeps those of a moved study, in case it is moved back
 //! - `lists`, `quotes` and `steps` serve the doctors, and `reminders` the patients
@@ -12,6 +13,7 @@ mod advice;
 mod checks;
 mod exemptions;
 pub(crate) mod former;
+mod key_queue;
 mod lists;
 pub(crate) mod quotes;
 mod record;
@@ -60,6 +62,10 @@ pub struct FollowUps {
     changing: Mutex<()>,
     /// No check is due earlier.
     next_check_ms: AtomicU64,
+    /// No follow-up has an earlier position in the key queue. It is `u64::MAX` while none waits.
+    queue_start: AtomicU64,
+    /// The certified time at which a key was last refused.
+    queue_paused_ms: AtomicU64,
     /// The ledger's entries that this process has compared.
     read: AtomicU64,
     has_gateway: AtomicBool,
@@ -73,7 +79,7 @@ impl FollowUps {
         accounts: &Arc<Accounts>,
         messages: &Arc<Messages>,
     ) -> Arc<Self> {
-        Arc::new(Self {
+        let follow_ups = Arc::new(Self {
             assessor: assessor.clone(),
             orders: orders.clone(),
             persons: persons.clone(),
@@ -85,10 +91,18 @@ impl FollowUps {
             ledger: assessor.ledger.clone(),
             changing: Mutex::default(),
             next_check_ms: AtomicU64::new(0),
+            queue_start: AtomicU64::new(0),
+            queue_paused_ms: AtomicU64::new(0),
             read: AtomicU64::new(0),
             has_gateway: AtomicBool::new(false),
             edited: Trigger::default(),
-        })
+        });
+        // Before any other worker asks for keys. The first round reads the queue again, after sites have moved here.
+        match follow_ups.queued_after(None) {
+            Ok(first) => persons.keys.budget.set_follow_ups_waiting(first.is_some()),
+            Err(error) => tracing::debug!(%error, "failed to read the follow-ups that wait for keys"),
+        }
+        follow_ups
     }
 
     async fn offload<T: Send + 'static>(self: &Arc<Self>, work: impl FnOnce(&Self) -> T + Send + 'static) -> T {
@@ -101,6 +115,10 @@ impl FollowUps {
         FOLLOW_UPS.put(&self.store, &mut batch, &it.key(), it);
         note_for_referrer(&self.store, &mut batch, &it.study)?;
         self.next_check_ms.fetch_min(it.next_check().map_or(u64::MAX, |at| at.0), Ordering::SeqCst);
+        if it.waits_for_keys() {
+            self.queue_start.fetch_min(it.queue_position(), Ordering::SeqCst);
+            self.persons.keys.budget.set_follow_ups_waiting(true);
+        }
         self.messages.submit(batch)
     }
 

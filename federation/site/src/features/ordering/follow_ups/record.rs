@@ -9,10 +9,11 @@ use tessera_consensus::wire::encode;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::{ConsentId, Identifier};
 
-use crate::Result;
+use crate::clock::year_of;
 use crate::features::patients::patient_term;
 use crate::features::persons::Awaited;
 use crate::store::{Ordered, OwnStudy, Store, tables};
+use crate::{DAY_MS, Result};
 
 const REMINDER_DAYS: i32 = 7;
 
@@ -74,7 +75,8 @@ pub(super) struct Check {
     pub identifiers: Vec<Identifier>,
     pub watched: Awaited,
     pub denials: Vec<ConsentId>,
-    /// The next search is made once the replica is certified up to this time.
+    /// The next search is made once the replica is certified up to this time. An unchecked follow-up without
+    /// one waits in [`KEY_QUEUE`].
     pub next: Option<UnixMillis>,
     pub failures: u32,
 }
@@ -133,6 +135,42 @@ impl FollowUp {
         self.check.next.filter(|_| self.ended.is_none())
     }
 
+    /// Whether its own site has fulfilled it. The catalogue tells of changes to that study, so it needs no new keys.
+    pub(super) fn is_fulfilled_here(&self) -> bool {
+        self.is_fulfilled() && self.covering().is_some_and(|found| found.site == self.site)
+    }
+
+    /// Whether other sites' examinations of that day would have been noticed.
+    pub(crate) fn was_watched_on(&self, day: Day) -> bool {
+        let year = year_of(UnixMillis(number_of(day) * DAY_MS));
+        self.patient.defect().is_some() || self.check.watched.year() >= Some(year)
+    }
+
+    pub(super) fn waits_for_keys(&self) -> bool {
+        self.check.next.is_none()
+            && self.check.lacks.contains(&Lack::Unchecked)
+            && self.window.is_some()
+            && self.ended.is_none()
+    }
+
+    /// Open follow-ups go by their due dates, and fulfilled ones last.
+    pub(super) fn queue_position(&self) -> u64 {
+        const DONE: u64 = 1 << 32;
+        const CLOSED: u64 = 2 << 32;
+        let Some(window) = self.window else { return CLOSED };
+        let new_year = self.check.watched.year().and_then(|year| Day::new(i32::from(year) + 1, 1, 1));
+        // Nothing in the new year can fulfil one whose window has ended, so the first week's reminders go before it.
+        let needed_on = match new_year {
+            Some(new_year) if window.until < new_year => new_year.plus(REMINDER_DAYS),
+            _ => window.due,
+        };
+        match self.list() {
+            List::Open | List::Undated => number_of(needed_on),
+            List::Done => DONE + number_of(window.due),
+            List::Closed => CLOSED + number_of(window.due),
+        }
+    }
+
     pub(super) fn reminder_day(&self) -> Option<Day> {
         let is_owed = matches!(self.reminder, Reminder::Waiting | Reminder::Failed(_)) && !self.phone.is_empty();
         self.window.filter(|_| is_owed && self.list() == List::Open).map(|it| it.from.max(it.due.plus(-REMINDER_DAYS)))
@@ -163,6 +201,13 @@ pub(super) static CHECKS: Ordered<FollowUp> = Ordered {
     name: "checks",
     terms: |it| Vec::from_iter(it.next_check().map(|_| Vec::new())),
     position: |it| it.next_check().map_or(0, |at| at.0),
+};
+
+/// The searches that wait for keys from the core, in order of need.
+pub(super) static KEY_QUEUE: Ordered<FollowUp> = Ordered {
+    name: "key-queue",
+    terms: |follow_up| if follow_up.waits_for_keys() { vec![Vec::new()] } else { Vec::new() },
+    position: FollowUp::queue_position,
 };
 
 pub(super) static REMINDERS: Ordered<FollowUp> = Ordered {
@@ -196,7 +241,8 @@ pub(crate) fn of_study(store: &Store, study: &str) -> Result<Vec<FollowUp>> {
 tables! {
     /// Study UID and number: an examination that its report advises, and what became of it.
     pub(super) FOLLOW_UPS: Table<(String, u8), FollowUp> {
-        number: 725, scope: Node, key: By(encoded), format: Frozen, indexes: [LISTS, CHECKS, REMINDERS, WATCHING],
+        number: 725, scope: Node, key: By(encoded), format: Frozen,
+        indexes: [LISTS, CHECKS, KEY_QUEUE, REMINDERS, WATCHING],
         owner: Study, restore: Awaited, correction: Follows, deletion: With(|study: &OwnStudy| keys_of(&study.0)),
     }
 }

@@ -22,7 +22,7 @@ use crate::store::{Cursor, tables};
 use crate::{Result, lock};
 
 /// Searches before the change feed has its turn again.
-const PAGE: usize = 64;
+pub(super) const PAGE: usize = 64;
 /// A restart reads at most about so many entries again.
 const UNSAVED_MAX: u64 = 4_096;
 
@@ -81,16 +81,29 @@ impl FollowUps {
         }
         self.offload(Self::read_entries).await?;
         let Some(now) = self.due_by() else { return Ok(round) };
-        for it in self.offload(move |this| this.due(now)).await? {
-            round = round.and(retry_on_error(self.check(it, now).await, "a check")?);
+        let due = self.offload(move |this| this.due(now)).await?;
+        let is_last_page = due.len() < PAGE;
+        for follow_up in due {
+            round = round.and(retry_on_error(self.check_or_enqueue(follow_up, now).await, "a check")?);
+        }
+        // The queue's order holds only once all that are due have joined it.
+        if is_last_page {
+            round = round.and(self.check_queued(now).await?);
         }
         Ok(round)
+    }
+
+    async fn check_or_enqueue(self: &Arc<Self>, follow_up: FollowUp, now: UnixMillis) -> Result<()> {
+        if self.has_keys(&follow_up)? {
+            return self.check(follow_up, now).await;
+        }
+        self.offload(move |this| this.enqueue(&follow_up)).await
     }
 
     /// The certified time, if a search may be due by then. So a node that is cut off needs no timer.
     fn due_by(&self) -> Option<UnixMillis> {
         let certified = self.ledger.certified_at().filter(|_| self.ledger.progress().caught_up);
-        certified.filter(|it| self.next_check_ms.load(Ordering::SeqCst) <= it.0)
+        certified.filter(|now| self.next_check_ms.load(Ordering::SeqCst) <= now.0 || self.is_queue_due(*now))
     }
 
     fn due(&self, now: UnixMillis) -> Result<Vec<FollowUp>> {

@@ -134,7 +134,7 @@ impl Referrals {
                 _ if it.ended.is_some() => News::Ended,
                 None => News::Undated,
                 Some(due) if it.list() != List::Open => News::Done(due),
-                Some(due) if due < today => News::Overdue(due),
+                Some(due) if due < today && it.was_watched_on(due) => News::Overdue(due),
                 Some(due) => News::Due(due),
             });
         }

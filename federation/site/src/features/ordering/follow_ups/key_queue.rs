@@ -1,0 +1,90 @@
+//! Queues the searches that need keys from the core, and makes them in order of need as far as the budget goes.
+//!
+//! A queued follow-up is unchecked. Its search reads the whole history, so it finds what happened while it waited.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use tessera_consensus::UnixMillis;
+
+use super::record::{FOLLOW_UPS, KEY_QUEUE};
+use super::worker::PAGE;
+use super::{FollowUp, FollowUps, Lack};
+use crate::retry::{Round, retry_on_error};
+use crate::store::Cursor;
+use crate::{Result, lock};
+
+/// How long the queue rests after the budget or the core has refused a key.
+const PAUSE_MS: u64 = 30_000;
+
+impl FollowUps {
+    /// Whether the keys that the last search used are here for every year.
+    pub(super) fn has_keys(&self, follow_up: &FollowUp) -> Result<bool> {
+        if follow_up.patient.defect().is_some() {
+            return Ok(true);
+        }
+        let others = follow_up.check.identifiers.iter().filter(|identifier| **identifier != follow_up.patient);
+        for identifier in others.chain([&follow_up.patient]) {
+            if !self.persons.keys.has_all_at_hand(identifier)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    pub(super) fn enqueue(&self, seen: &FollowUp) -> Result<()> {
+        self.update(seen, |follow_up, _| {
+            // A doctor who has moved the window meanwhile has scheduled another search.
+            if follow_up.window == seen.window {
+                follow_up.check.next = None;
+                follow_up.check.lacks.insert(Lack::Unchecked);
+            }
+            Ok(())
+        })
+    }
+
+    pub(super) fn pause_queue(&self, now: UnixMillis) {
+        self.queue_paused_ms.store(now.0, Ordering::SeqCst);
+    }
+
+    /// A time that was set back ends the pause too.
+    pub(super) fn is_queue_due(&self, now: UnixMillis) -> bool {
+        self.queue_start.load(Ordering::SeqCst) != u64::MAX
+            && now.0.abs_diff(self.queue_paused_ms.load(Ordering::SeqCst)) >= PAUSE_MS
+    }
+
+    /// Searches for the first page of the queue, until a key is refused.
+    pub(super) async fn check_queued(self: &Arc<Self>, now: UnixMillis) -> Result<Round> {
+        let mut round = Round::Done;
+        if !self.is_queue_due(now) {
+            return Ok(round);
+        }
+        let mut next = self.offload(Self::find_queue_start).await?;
+        for _ in 0..PAGE {
+            let Some((cursor, follow_up)) = next else { break };
+            round = round.and(retry_on_error(self.check(follow_up, now).await, "a check")?);
+            if !self.is_queue_due(now) {
+                break;
+            }
+            next = self.offload(move |this| this.queued_after(Some(cursor))).await?;
+        }
+        self.offload(Self::find_queue_start).await?;
+        Ok(round)
+    }
+
+    /// Returns the first in the queue, and tells the budget whether there is one. It starts at the lower bound, so that
+    /// it does not pass the deletion marks of those that have left.
+    fn find_queue_start(&self) -> Result<Option<(Cursor, FollowUp)>> {
+        let _changing = lock(&self.changing);
+        let before_start = self.queue_start.load(Ordering::SeqCst).checked_sub(1);
+        let first = self.queued_after(before_start.map(|position| Cursor::new(position, u64::MAX)))?;
+        let start = first.as_ref().map_or(u64::MAX, |(cursor, _)| cursor.position());
+        self.queue_start.store(start, Ordering::SeqCst);
+        self.persons.keys.budget.set_follow_ups_waiting(first.is_some());
+        Ok(first)
+    }
+
+    pub(super) fn queued_after(&self, after: Option<Cursor>) -> Result<Option<(Cursor, FollowUp)>> {
+        FOLLOW_UPS.ordered(&self.store, &KEY_QUEUE, vec![Vec::new()], after)?.next().transpose()
+    }
+}
