@@ -4,7 +4,7 @@ pub use crate::booking_list::{BookingListApi, BookingListView, BookingView};
 pub use crate::cloud_import::{CloudImportApi, CloudTableContent, CloudTableFile, read_cloud_table};
 pub use crate::intake_ages::{IntakeAgeApi, WithAge};
 pub use crate::issuers::{IssuerApi, IssuerDecision, IssuerPreview, StatedIssuer, StatedIssuerState};
-pub use crate::kept_messages::{KeptMessageApi, KeptMessageView, list_hl7_messages};
+pub use crate::kept_messages::{KeptMessageApi, KeptMessageView, all_hl7_messages};
 pub use crate::looks::{AccessReview, LookApi, LookConfirmation, SelfDeclaredAccess, UnusualVolume};
 pub use crate::missing_reports::{MissingReport, MissingReportApi, MissingReportCause};
 pub use crate::newborns::{HeldNumber, NewbornApi, NewbornCase, NewbornQuery, ParentsNumber};

@@ -5,14 +5,18 @@ use utoipa::ToSchema;
 
 use crate::hl7::Hl7Message;
 use crate::operation::operations;
+use crate::paging::{Page, Window};
 
 operations! {
     /// The list of `Hl7Api`, with all its fields.
     pub trait KeptMessageApi {
         /// List the HL7 messages that await review or their study, oldest first.
+        #[http(Get "/hl7/messages", Administration)]
+        async fn list_hl7_messages(window: Window) -> Page<KeptMessageView>;
+
+        /// The whole of that list.
         #[socket("/hl7/kept")]
-        #[http(Get "/hl7/messages", Administration, Paged)]
-        async fn list_hl7_messages() -> Vec<KeptMessageView>;
+        async fn all_hl7_messages() -> Vec<KeptMessageView>;
     }
 }
 

@@ -16,7 +16,7 @@ use crate::locale::{cause, padded, term};
 pub async fn run(command: Hl7) -> anyhow::Result<()> {
     match command {
         Hl7::List(listing) => {
-            let messages = call(&listing.dir, api::internal::list_hl7_messages()).await?;
+            let messages = call(&listing.dir, api::internal::all_hl7_messages()).await?;
             print_all(&listing, &messages, "no HL7 message is kept", print_row)
         }
         Hl7::Show { listing, id } => {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -84,9 +85,58 @@ pub fn split_cause(cause: &str) -> Option<(&str, u16)> {
     Some((text, condition.parse().ok()?))
 }
 
+/// A message's place in the list. It stays valid when messages come and go.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Arrival {
+    received_ms: u64,
+    id: KeptId,
+}
+
+impl Arrival {
+    fn of(kept: &Kept) -> Self {
+        Self { received_ms: kept.received_ms, id: kept.id }
+    }
+
+    pub fn to_cursor(self) -> String {
+        format!("{}-{}", self.received_ms, hex::encode(self.id))
+    }
+
+    pub fn from_cursor(cursor: &str) -> Option<Self> {
+        let (received_ms, id) = cursor.split_once('-')?;
+        Some(Self { received_ms: received_ms.parse().ok()?, id: hex::decode(id).ok()?.try_into().ok()? })
+    }
+}
+
+pub struct KeptPage {
+    pub messages: Vec<Arc<Kept>>,
+    /// The place of the page's last message, if another follows.
+    pub next: Option<Arrival>,
+}
+
+#[derive(Default)]
+struct Summaries {
+    by_id: BTreeMap<KeptId, Arc<Kept>>,
+    by_arrival: BTreeMap<Arrival, Arc<Kept>>,
+}
+
+impl Summaries {
+    fn insert(&mut self, kept: Kept) {
+        self.remove(&kept.id);
+        let kept = Arc::new(kept);
+        self.by_arrival.insert(Arrival::of(&kept), kept.clone());
+        self.by_id.insert(kept.id, kept);
+    }
+
+    fn remove(&mut self, id: &KeptId) {
+        if let Some(kept) = self.by_id.remove(id) {
+            self.by_arrival.remove(&Arrival::of(&kept));
+        }
+    }
+}
+
 pub struct KeptMessages {
     store: Arc<Store>,
-    summaries: Mutex<BTreeMap<KeptId, Arc<Kept>>>,
+    summaries: Mutex<Summaries>,
     /// Messages for review that have made room since none last awaited review.
     pub(super) evicted: AtomicU64,
     /// Notified when a message is kept.
@@ -95,24 +145,48 @@ pub struct KeptMessages {
 
 impl KeptMessages {
     pub fn open(store: Arc<Store>) -> Result<Self> {
-        let summaries = HL7_KEPT.all(&store)?.into_iter().map(|kept| (kept.id, Arc::new(kept))).collect();
+        let mut summaries = Summaries::default();
+        for kept in HL7_KEPT.all(&store)? {
+            summaries.insert(kept);
+        }
         let evicted = AtomicU64::new(HL7_EVICTED.get(&store, &())?.unwrap_or(0));
         Ok(Self { store, summaries: Mutex::new(summaries), evicted, added: Notify::new() })
     }
 
     /// In the order of their arrival.
     pub fn all(&self) -> Vec<Arc<Kept>> {
-        let mut all: Vec<_> = locked(&self.summaries).values().cloned().collect();
-        all.sort_by_key(|it| it.received_ms);
-        all
+        locked(&self.summaries).by_arrival.values().cloned().collect()
+    }
+
+    /// The first `limit` visible messages after a place. `is_visible` runs without the lock, so it may read the store.
+    pub fn page(&self, after: Option<Arrival>, limit: usize, is_visible: impl Fn(&Kept) -> bool) -> KeptPage {
+        let mut messages: Vec<Arc<Kept>> = Vec::new();
+        let mut passed = after;
+        while let Some(kept) = self.first_after(passed) {
+            passed = Some(Arrival::of(&kept));
+            if !is_visible(&kept) {
+                continue;
+            }
+            if messages.len() == limit {
+                let next = messages.last().map(|last| Arrival::of(last));
+                return KeptPage { messages, next };
+            }
+            messages.push(kept);
+        }
+        KeptPage { messages, next: None }
+    }
+
+    fn first_after(&self, after: Option<Arrival>) -> Option<Arc<Kept>> {
+        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
+        locked(&self.summaries).by_arrival.range((from, Bound::Unbounded)).next().map(|(_, kept)| kept.clone())
     }
 
     pub fn count(&self, state: State) -> usize {
-        locked(&self.summaries).values().filter(|it| it.state == state).count()
+        locked(&self.summaries).by_id.values().filter(|it| it.state == state).count()
     }
 
     pub fn get(&self, id: &KeptId) -> Option<Arc<Kept>> {
-        locked(&self.summaries).get(id).cloned()
+        locked(&self.summaries).by_id.get(id).cloned()
     }
 
     pub fn message(&self, id: &KeptId) -> Result<Option<Vec<u8>>> {
@@ -127,13 +201,14 @@ impl KeptMessages {
     /// Returns `false`, and changes nothing, if no more reports can wait.
     pub fn put(&self, mut kept: Kept, message: &[u8]) -> Result<bool> {
         let (mut summaries, mut batch) = (locked(&self.summaries), Batch::new());
-        if let Some(earlier) = summaries.get(&kept.id) {
+        if let Some(earlier) = summaries.by_id.get(&kept.id) {
             kept.received_ms = earlier.received_ms;
             kept.since_ms = if earlier.state == kept.state { earlier.since_ms } else { kept.since_ms };
         }
         let is_waiting = kept.state == State::Waiting;
         let (count_max, bytes_max) = if is_waiting { WAITING_MAX } else { REVIEW_MAX };
-        let others = summaries.values().filter(|it| it.id != kept.id && (it.state == State::Waiting) == is_waiting);
+        let others =
+            summaries.by_id.values().filter(|it| it.id != kept.id && (it.state == State::Waiting) == is_waiting);
         // A rejected message from an address may name any application.
         let is_per_application = is_waiting || kept.is_from_token();
         let others = others
@@ -159,19 +234,19 @@ impl KeptMessages {
             self.store.mark_awaited(&mut batch);
         }
         self.store.submit(batch)?;
-        evicted.iter().for_each(|id| drop(summaries.remove(id)));
+        evicted.iter().for_each(|id| summaries.remove(id));
         self.evicted.store(lost, Ordering::Relaxed);
-        summaries.insert(kept.id, Arc::new(kept));
+        summaries.insert(kept);
         self.added.notify_one();
         Ok(true)
     }
 
     pub fn remove(&self, id: &KeptId) -> Result<()> {
         let (mut summaries, mut batch) = (locked(&self.summaries), Batch::new());
-        if summaries.contains_key(id) {
+        if summaries.by_id.contains_key(id) {
             self.delete(&mut batch, id);
             let is_settled = self.evicted.load(Ordering::Relaxed) > 0
-                && summaries.values().all(|it| it.id == *id || it.state == State::Waiting);
+                && summaries.by_id.values().all(|it| it.id == *id || it.state == State::Waiting);
             if is_settled {
                 HL7_EVICTED.delete(&self.store, &mut batch, &());
             }
@@ -237,6 +312,65 @@ mod tests {
         for (id, lost) in [(4, 1), (5, 0)] {
             reopened.remove(&[id; 8]).expect("removed");
             assert_eq!(reopened.evicted.load(Ordering::Relaxed), lost);
+        }
+    }
+
+    /// The later a message arrives, the lower is its ID. Each two arrive in the same millisecond.
+    fn rejected(count: u8) -> KeptMessages {
+        let messages = KeptMessages::open(crate::hl7::receipts::tests::store()).expect("opened");
+        for number in 0..count {
+            let kept = Kept {
+                id: [u8::MAX - number; 8],
+                state: State::Rejected,
+                address: [127, 0, 0, 1].into(),
+                application: String::new(),
+                kind: String::new(),
+                control_id: number.to_string(),
+                cause: String::new(),
+                received_ms: u64::from(number / 2),
+                since_ms: 0,
+                bytes: 1,
+                is_cut: false,
+                subjects: Vec::new(),
+            };
+            assert!(messages.put(kept, &[number]).expect("stored"));
+        }
+        messages
+    }
+
+    #[test]
+    fn a_page_visits_only_its_own_messages_and_the_next() {
+        for count in [20, 200] {
+            let messages = rejected(count);
+            let visits = std::cell::Cell::new(0);
+            let is_visible = |_: &Kept| {
+                visits.set(visits.get() + 1);
+                true
+            };
+            let middle = Arrival::of(&messages.all()[usize::from(count / 2)]);
+            assert_eq!(messages.page(Some(middle), 5, is_visible).messages.len(), 5);
+            assert_eq!(visits.get(), 6, "of {count}");
+        }
+    }
+
+    #[test]
+    fn pages_skip_no_visible_message_while_earlier_ones_are_settled() {
+        let messages = rejected(7);
+        let mut pages = Vec::new();
+        let mut after = None;
+        loop {
+            let page = messages.page(after, 3, |kept| kept.control_id != "2");
+            pages.push(String::from_iter(page.messages.iter().map(|kept| kept.control_id.as_str())));
+            for kept in &page.messages {
+                messages.remove(&kept.id).expect("removed");
+            }
+            let Some(next) = page.next else { break };
+            after = Some(Arrival::from_cursor(&next.to_cursor()).expect("a cursor"));
+        }
+        assert_eq!(pages, ["103", "546"]);
+        assert_eq!(messages.all().len(), 1);
+        for cursor in ["", "7", "7-", "7-00", "x-0000000000000000"] {
+            assert!(Arrival::from_cursor(cursor).is_none(), "{cursor}");
         }
     }
 

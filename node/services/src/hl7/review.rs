@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tessera_api::hl7::{Hl7Message, Hl7Retry, ImagingOrder, MessageState};
 use tessera_api::internal::KeptMessageView;
+use tessera_api::paging::{Page, Window};
 use tessera_api::{Error, Kind, Result};
 use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
@@ -15,7 +16,7 @@ use tessera_site::features::orders;
 use tessera_site::{Caller, message};
 
 use super::intake::{self, Outcome};
-use super::kept::{Kept, KeptId, State, split_cause};
+use super::kept::{Arrival, Kept, KeptId, State, split_cause};
 use super::rows::refused::{self, Posted};
 use super::{Gateway, Sender};
 
@@ -239,24 +240,24 @@ pub async fn list(gateway: &Gateway, caller: &Caller) -> Result<Vec<Hl7Message>>
     Ok(gateway.kept.all().iter().filter(|it| may_see(gateway, caller, it)).map(|it| it.as_ref().into()).collect())
 }
 
-/// The same with each message's identifiers, so the audit trail names the patients.
-pub async fn list_with_patients(gateway: &Gateway, caller: &Caller) -> Result<Vec<KeptMessageView>> {
+/// A page of the same with each message's identifiers, so the audit trail names the page's patients.
+pub async fn page_with_patients(gateway: &Gateway, caller: &Caller, window: &Window) -> Result<Page<KeptMessageView>> {
+    let parse = |cursor: &str| Arrival::from_cursor(cursor).ok_or_else(|| Error::invalid("cursor", "invalid cursor"));
+    let after = window.cursor.as_deref().map(parse).transpose()?;
     let audit = &gateway.site.users.audit;
     audit.record_access(caller, Action::Search, Concerning::Nobody, "HL7 messages".into()).await?;
-    let mut rows = Vec::new();
+    let page = gateway.kept.page(after, window.limit, |kept| may_see(gateway, caller, kept));
+    let mut items = Vec::new();
     let mut shown = Vec::new();
-    for kept in gateway.kept.all() {
-        if may_see(gateway, caller, &kept) {
-            // One unreadable message must not hide the others. Opening it shows the error.
-            let (Identifiers { patient_ids, order_numbers }, named) =
-                identify(gateway, &kept).await.unwrap_or_default();
-            let patient_ids = without_resident_ids(patient_ids);
-            shown.extend(named);
-            rows.push(KeptMessageView { message: kept.as_ref().into(), patient_ids, order_numbers });
-        }
+    for kept in page.messages {
+        // One unreadable message must not hide the others. Opening it shows the error.
+        let (Identifiers { patient_ids, order_numbers }, named) = identify(gateway, &kept).await.unwrap_or_default();
+        let patient_ids = without_resident_ids(patient_ids);
+        shown.extend(named);
+        items.push(KeptMessageView { message: kept.as_ref().into(), patient_ids, order_numbers });
     }
     audit.record_listed(caller, "HL7 messages", shown).await?;
-    Ok(rows)
+    Ok(Page { items, next: page.next.map(Arrival::to_cursor), truncated: false })
 }
 
 pub async fn show(gateway: &Gateway, caller: &Caller, id: &str) -> Result<Hl7Message> {

@@ -3,13 +3,19 @@
 use tessera_api::Result;
 use tessera_api::hl7::{Hl7Api, Hl7Message, Hl7Preview, Hl7Retry, Hl7Sample, Hl7Sender, ImagingOrder};
 use tessera_api::internal::{KeptMessageApi, KeptMessageView};
+use tessera_api::paging::{Page, Window};
 
 use super::Context;
 use crate::hl7::{preview, review};
 
 impl KeptMessageApi for Context {
-    async fn list_hl7_messages(&self) -> Result<Vec<KeptMessageView>> {
-        review::list_with_patients(&self.node.hl7, &self.caller).await
+    async fn list_hl7_messages(&self, window: Window) -> Result<Page<KeptMessageView>> {
+        review::page_with_patients(&self.node.hl7, &self.caller, &window).await
+    }
+
+    async fn all_hl7_messages(&self) -> Result<Vec<KeptMessageView>> {
+        let everything = Window::new(None, usize::MAX);
+        Ok(review::page_with_patients(&self.node.hl7, &self.caller, &everything).await?.items)
     }
 }
 
