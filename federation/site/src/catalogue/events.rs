@@ -23,6 +23,8 @@ pub(super) struct Events {
     pub changed: Event,
     /// Counts the writes that changed a study or a hold.
     pub study_changes: AtomicU64,
+    /// Counts the writes that changed an algorithm's job.
+    pub job_changes: AtomicU64,
     pub algorithms: Event,
     pub(super) uploaded: super::uploaded::UploadedPatients,
 }
@@ -54,6 +56,16 @@ fn changed_prefixes(batch: &Batch) -> Option<Vec<Vec<u8>>> {
         }
     }
     Some(prefixes)
+}
+
+fn may_change_job(operation: Operation<'_>) -> bool {
+    match operation {
+        Operation::Put { table: CATALOGUE, key, .. } | Operation::Delete { table: CATALOGUE, key } => {
+            key.starts_with(b"ZAj")
+        }
+        Operation::DeleteRange { table: CATALOGUE, .. } => true,
+        _ => false,
+    }
 }
 
 impl View for NotifyingEngine {
@@ -98,11 +110,13 @@ impl Engine for NotifyingEngine {
                 _ => {}
             }
         }
+        let changes_job = batch.operations().any(may_change_job);
         let prefixes = changed_prefixes(&batch);
         let submit = |batch| self.events.uploaded.follow(batch, |batch| self.feed.submit(batch));
         let ticket = self.scans.write(prefixes, || self.queues.follow(batch, submit))?;
         let events = &self.events;
         events.study_changes.fetch_add(u64::from(holds || changed), Ordering::SeqCst);
+        events.job_changes.fetch_add(u64::from(changes_job), Ordering::SeqCst);
         for (happened, event) in [
             (opened, &events.opened),
             (closed, &events.closed),

@@ -143,6 +143,11 @@ impl Catalogue {
         self.events.study_changes.load(Ordering::SeqCst)
     }
 
+    /// Grows whenever an algorithm's job changes.
+    pub(crate) fn job_changes(&self) -> u64 {
+        self.events.job_changes.load(Ordering::SeqCst)
+    }
+
     /// Enters a study in the feed, although its record has not changed.
     pub(crate) fn touch(&self, study: &str) {
         self.feed.add(&Change::Study(study.to_owned()));

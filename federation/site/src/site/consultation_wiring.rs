@@ -73,6 +73,7 @@ pub(super) fn consultations(
         triage = Triage(book, config, messages, catalogue, runtime) {
             sent: Default::default(),
             received: Default::default(),
+            pools: Default::default(),
         };
         worklists = Worklists(cases, experts, routing, signing, steps, triage, book, writer, laboratory, standards,
             findings, messages, audit, store, clock, runtime);

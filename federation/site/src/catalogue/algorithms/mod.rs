@@ -207,7 +207,13 @@ pub fn beside(view: &dyn View, study: &str, number: u32, tasks: &[Task]) -> Resu
 /// Whether a site's study has a suspected critical finding that no doctor has rejected.
 pub(crate) fn is_suspected(view: &dyn View, site: &SiteId, study: &str) -> Result<bool> {
     let stands = |it: &Job| it.is_flagged && (it.verdict.is_none() || it.is_accepted());
-    Ok(visible_jobs(view, study)?.iter().any(|it| it.site == *site && it.task == Task::Diagnosis && stands(it)))
+    let mut flagged = jobs(view, study)?;
+    flagged.retain(|job| !job.is_shadow && job.site == *site && job.task == Task::Diagnosis && stands(job));
+    // Lists ask this of every case. The jobs are cached, and few studies have a flagged one.
+    if flagged.is_empty() {
+        return Ok(false);
+    }
+    Ok(super::study(view, study)?.is_some_and(|record| flagged.iter().any(|job| job.fits(&record))))
 }
 
 /// Queues a study whose image has arrived or was replaced, unless it comes from a PACS's archive.

@@ -26,6 +26,7 @@ mod outlines;
 mod outside_findings;
 mod pins;
 mod pool;
+mod pool_costs;
 mod priors;
 mod quality;
 mod reading_room;

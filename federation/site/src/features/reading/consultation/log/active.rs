@@ -14,6 +14,8 @@ type Lists = BTreeMap<ExpertKey, BTreeSet<ConsultationId>>;
 pub(super) struct Active {
     pub cases: BTreeMap<ConsultationId, Arc<Case>>,
     pub in_progress: BTreeSet<ConsultationId>,
+    /// Those in progress in which a reader has reserved an assignment.
+    pub reserved: BTreeSet<ConsultationId>,
     /// The cases in which each expert has an open assignment.
     pub loads: Lists,
     /// The cases in which each expert has any assignment. A site's own requests have an empty user.
@@ -65,6 +67,8 @@ impl Active {
     fn index(&mut self, case: &Case, is_added: bool) {
         let id = case.id();
         set(&mut self.in_progress, id, is_added && is_in_progress(case));
+        let has_reservation = case.state.assignments.iter().any(|assignment| assignment.is_reservation());
+        set(&mut self.reserved, id, is_added && has_reservation && is_in_progress(case));
         set(&mut self.ringing, id, is_added && case.may_ring());
         if let Some(since) = case.record.unseen_since() {
             set(&mut self.unseen, (since, id), is_added);

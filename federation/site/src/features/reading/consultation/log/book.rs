@@ -267,6 +267,11 @@ impl CaseBook {
         self.sorted(|active| active.select(&active.in_progress))
     }
 
+    /// Those of [`Self::in_progress`] in which a reader has reserved an assignment, in the same order.
+    pub(crate) fn with_reservation(&self) -> Vec<Arc<Case>> {
+        self.sorted(|active| active.select(&active.reserved))
+    }
+
     /// The open ones of [`Self::active`], in the same order.
     pub(crate) fn open_cases(&self) -> Vec<Arc<Case>> {
         self.in_progress().into_iter().filter(|it| it.state.is_open).collect()

@@ -8,6 +8,7 @@ mod audience;
 pub(super) mod emergencies;
 pub(super) mod filter;
 mod paging;
+mod pool_order;
 mod ranking;
 mod taking;
 pub(super) mod triage;
@@ -293,8 +294,11 @@ impl Worklists {
                 && !self.cases.must_wait(caller, it)
         };
         if !is_all || list == List::Pool {
-            let mut cases = if list == List::Pool { self.pooled(caller)? } else { self.pressing(caller, list) };
-            cases.retain(|it| is_listed(it));
+            let cases = if list == List::Pool {
+                self.front_of_pool(caller, paging::needed(cursor, PAGE), is_listed)?
+            } else {
+                Vec::from_iter(self.pressing(caller, list).into_iter().filter(|case| is_listed(case)))
+            };
             let (from, next) = paging::page(&Vec::from_iter(cases.iter().map(|it| *it.id().as_bytes())), cursor, PAGE);
             return Ok(CasePage { cases: cases.into_iter().skip(from).take(PAGE).collect(), next });
         }

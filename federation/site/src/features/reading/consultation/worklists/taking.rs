@@ -1,6 +1,7 @@
 //! A pool as its readers use it: what they may take, taking it, and which case comes next.
 
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -54,21 +55,51 @@ impl Worklists {
     /// What the caller may take: by urgency, then audits before reports, then by deadline. If the pool has nothing
     /// for the caller, it is what colleagues have reserved and not opened.
     pub fn pooled(&self, caller: &Caller) -> Result<Vec<Arc<Case>>> {
-        let mut cases = self.unsorted_pool(caller)?;
-        cases.sort_by_cached_key(|it| (self.triage.priority(it), !it.awaits_audit(), it.state.due));
-        Ok(cases)
+        self.front_of_pool(caller, usize::MAX, |_| true)
+    }
+
+    /// The first `limit` of [`Self::pooled`] that are listed. It visits no case beyond the last of them.
+    pub(crate) fn front_of_pool(
+        &self,
+        caller: &Caller,
+        limit: usize,
+        is_listed: impl Fn(&Case) -> bool,
+    ) -> Result<Vec<Arc<Case>>> {
+        if self.is_off_roster(caller) {
+            return Ok(Vec::new());
+        }
+        let mut front = Vec::new();
+        let mut has_takeable = false;
+        self.visit_qualified(caller, &self.triage.sorted_pool(&caller.site), Assignment::is_pool, |case| {
+            has_takeable = true;
+            if is_listed(case) {
+                front.push(case.clone());
+            }
+            if front.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        })?;
+        if !has_takeable {
+            front = self.reserved_by_colleagues(caller, self.book.with_reservation())?;
+            front.retain(|case| is_listed(case));
+            self.triage.sort_for_taking(&mut front);
+        }
+        front.truncate(limit);
+        Ok(front)
+    }
+
+    /// Every console asks for the pool, and most users are on no roster.
+    fn is_off_roster(&self, caller: &Caller) -> bool {
+        self.standards.roster(&caller.site).is_ok_and(|roster| roster.value.expert(&caller.user).is_none())
     }
 
     pub(super) fn unsorted_pool(&self, caller: &Caller) -> Result<Vec<Arc<Case>>> {
-        // Every console asks, and most users are on no roster.
-        if self.standards.roster(&caller.site).is_ok_and(|it| it.value.expert(&caller.user).is_none()) {
+        if self.is_off_roster(caller) {
             return Ok(Vec::new());
         }
         let cases = self.takeable(caller, self.book.held_by(&expert_key(&caller.site, POOL)))?;
-        if cases.is_empty() { self.reserved_by_colleagues(caller, self.book.in_progress()) } else { Ok(cases) }
+        if cases.is_empty() { self.reserved_by_colleagues(caller, self.book.with_reservation()) } else { Ok(cases) }
     }
 
-    /// The length of [`Self::pooled`], which reads a record for each case to sort them.
+    /// The length of [`Self::pooled`], from memory alone.
     pub fn pooled_count(&self, caller: &Caller) -> Result<usize> {
         Ok(self.unsorted_pool(caller)?.len())
     }
@@ -94,32 +125,60 @@ impl Worklists {
     fn qualified(
         &self,
         caller: &Caller,
-        mut cases: Vec<Arc<Case>>,
+        cases: Vec<Arc<Case>>,
         is_free: impl Fn(&Assignment) -> bool,
     ) -> Result<Vec<Arc<Case>>> {
+        let mut qualified = Vec::new();
+        self.visit_qualified(caller, &cases, is_free, |case| {
+            qualified.push(case.clone());
+            ControlFlow::Continue(())
+        })?;
+        Ok(qualified)
+    }
+
+    /// Visits those cases in their order, until `visit` breaks.
+    fn visit_qualified(
+        &self,
+        caller: &Caller,
+        cases: &[Arc<Case>],
+        is_free: impl Fn(&Assignment) -> bool,
+        mut visit: impl FnMut(&Arc<Case>) -> ControlFlow<()>,
+    ) -> Result<()> {
         let free_duty = |case: &Case| {
             let waiting = case.state.claimable_pool().or_else(|| case.state.in_seat(0));
             waiting.filter(|it| it.offer.expert.site == caller.site && is_free(it)).map(|it| it.offer.duty)
         };
-        cases.retain(|it| free_duty(it).is_some());
         let is_reader = caller.is_confined && matches!(caller.role, Role::Physician | Role::Radiologist);
-        let Some(first) = cases.first().filter(|_| is_reader).cloned() else { return Ok(Vec::new()) };
+        let Some(first) = cases.iter().find(|case| is_reader && free_duty(case).is_some()) else { return Ok(()) };
         let (roster, now, refused) = (self.standards.roster(&caller.site)?, self.clock.now(), BTreeSet::new());
         let Some(expert) = roster.value.expert(&caller.user).filter(|it| it.capacity > 0) else {
-            return Ok(Vec::new());
+            return Ok(());
         };
-        // Pooled readings differ only in their duty, urgency and modalities, so the settings are read once.
+        // The settings are read once, and all else is each case's own.
         let common = self.experts.need(&first.state, Duty::Write)?;
         let may_take = |case: &Arc<Case>| {
             let (state, Some(duty)) = (&case.state, free_duty(case)) else { return false };
             let seat = Seat { case: case.id(), state, number: 0, duty, refused: &refused };
-            let need = Need { duty, urgency: state.request.urgency, modalities: &state.study().modalities, ..common };
+            let need = Need {
+                duty,
+                service: state.request.service,
+                urgency: state.request.urgency,
+                modalities: &state.study().modalities,
+                specialty: &state.request.specialty,
+                accepts_associate: state.request.accepts_associate,
+                ..common
+            };
             (state.claimant().is_none() || case.is_claimed_by(caller))
                 && case.refusal_of(caller).is_none_or(|(_, at)| now.since(at) >= REFUSED_MS)
                 && need.disqualification(expert).is_none()
                 && seat.past_obstacle((&caller.site, &caller.user), now, true).is_none_or(Obstacle::is_temporary)
         };
-        Ok(cases.into_iter().filter(may_take).collect())
+        for case in cases {
+            if may_take(case) && visit(case).is_break() {
+                break;
+            }
+        }
+        Ok(())
     }
 
     fn has_room(&self, caller: &Caller, case: &Case, duty: Duty) -> Result<bool> {

@@ -16,6 +16,7 @@ use tessera_federation::ConsultationId;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{Message, Topic};
 
+use super::pool_order::SortedPools;
 use crate::catalogue::{Catalogue, algorithms};
 use crate::features::consultation::{Case, CaseBook, MINUTE_MS};
 use crate::features::messages::{Messages, Parties, Unanswered};
@@ -55,6 +56,7 @@ pub(crate) struct Triage {
     pub runtime: Arc<dyn Runtime>,
     pub sent: Lists,
     pub received: Lists,
+    pub pools: SortedPools,
 }
 
 impl Triage {
@@ -79,10 +81,19 @@ impl Triage {
     }
 
     fn announce(&self, has_moved: impl Fn(&Case) -> bool) {
+        // First, so that no console that is woken gets the pool's former order.
+        self.book.advance_revision();
         for case in self.book.open_cases().iter().filter(|it| has_moved(it)) {
             case.announce(&self.book.store.wakeups, self.runtime.clocks().wall);
         }
-        self.book.advance_revision();
+    }
+
+    /// The owners and providers whose received lists have not expired.
+    pub(super) fn lists_in_force(&self) -> Vec<Parties> {
+        let now = self.runtime.monotonic();
+        let received = lock(&self.received);
+        let in_force = received.iter().filter(|(_, (_, at))| now.since(*at) < KEPT_MS);
+        in_force.map(|(parties, _)| parties.clone()).collect()
     }
 
     /// Whether the case's owner at another node has put it first.
