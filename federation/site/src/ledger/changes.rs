@@ -25,6 +25,17 @@ pub struct Changes {
 struct Counts {
     published: Changes,
     local: u64,
+    /// The local changes that are more than a permission's.
+    local_facts: u64,
+    /// See [`AccessChanges::facts`].
+    facts: u64,
+}
+
+#[derive(Clone, Copy)]
+enum Cause {
+    Ledger,
+    LocalPermission,
+    LocalFact,
 }
 
 pub struct AccessChanges {
@@ -43,21 +54,32 @@ impl AccessChanges {
         lock(&self.counts).published
     }
 
+    /// Changes with [`Changes::access`], except where only a permission to disclose has changed: with a consent, a
+    /// revocation, a break-glass review or the end of a reader's access.
+    pub(crate) fn facts(&self) -> u64 {
+        lock(&self.counts).facts
+    }
+
     /// Completes when [`Changes::access`] next changes.
     pub(crate) fn on_change(&self) -> EventListener {
         self.changed.listen()
     }
 
     pub(crate) fn ledger_advanced(&self) {
-        self.publish(0);
+        self.publish(Cause::Ledger);
     }
 
     /// Announces a decision at this site that the ledger does not show, or not yet.
     pub(crate) fn local_change(&self) {
-        self.publish(1);
+        self.publish(Cause::LocalFact);
     }
 
-    fn publish(&self, local: u64) {
+    /// The same for a decision that changes only to whom a study may be disclosed, and no study or identity.
+    pub(crate) fn local_permission_change(&self) {
+        self.publish(Cause::LocalPermission);
+    }
+
+    fn publish(&self, cause: Cause) {
         // Counting and publishing under one lock keeps an older count from overwriting a newer one.
         let mut counts = lock(&self.counts);
         let count = |kind| machine::count(self.ledger.state(), kind).unwrap_or_default();
@@ -66,11 +88,13 @@ impl AccessChanges {
         let documents = enacted.map_or(0, |(count, last)| 2 * count - u64::from(!self.ledger.is_certified(last)));
         let changed = membership::changed_at(self.ledger.state()).unwrap_or_default();
         let members = changed.map_or(0, |last| 2 * last.0 + 1 + u64::from(self.ledger.is_certified(last)));
-        let kinds = [CONSENT, REVOCATION, AMENDMENT, ERASURE, BREAK_GLASS_REVIEW];
-        let in_ledger = documents + members + kinds.map(count).iter().sum::<u64>();
         // A rewind ends grants.
-        let in_ledger = in_ledger + rewinds::all(self.ledger.state()).map_or(0, |all| all.len() as u64);
-        counts.local += local;
+        let rewinds = rewinds::all(self.ledger.state()).map_or(0, |all| all.len() as u64);
+        let facts = documents + members + rewinds + count(AMENDMENT) + count(ERASURE);
+        let in_ledger = facts + count(CONSENT) + count(REVOCATION) + count(BREAK_GLASS_REVIEW);
+        counts.local += u64::from(!matches!(cause, Cause::Ledger));
+        counts.local_facts += u64::from(matches!(cause, Cause::LocalFact));
+        counts.facts = facts + counts.local_facts;
         if counts.published.access != in_ledger + counts.local {
             self.changed.notify(usize::MAX);
         }

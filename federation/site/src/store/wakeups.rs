@@ -1,7 +1,7 @@
 //! Counts, for each user with a console, the changes that concern them.
 //!
 //! Announce a change after it is submitted, so that whoever is woken reads it. Counts start at random, so that a console
-//! notices a restart. Only accounts get an entry.
+//! notices a restart. Only authenticated users get an entry.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -66,6 +66,10 @@ pub(crate) struct Watcher {
     pub refreshed: Option<(UnixMillis, Option<Day>)>,
     /// When the count of access changes was last taken, and its value.
     pub access: Option<(UnixMillis, u64)>,
+    /// The count of changed facts at that time.
+    pub facts: u64,
+    /// Whether today's patients have looked for a name in a working copy since an access change last woke them.
+    pub has_name_from_copy: bool,
 }
 
 impl Watcher {
@@ -74,6 +78,21 @@ impl Watcher {
             let (count, changed) = &mut self.topics[*topic as usize];
             *count = count.wrapping_add(by);
             changed.notify(usize::MAX);
+        }
+    }
+
+    /// Advances those of the topics that an access change can concern. A permission alone concerns today's patients
+    /// only through a name from a working copy.
+    pub fn follow_access_change(&mut self, topics: &[Topic], facts: u64) {
+        let concerns_patients = self.has_name_from_copy || self.facts != facts;
+        self.facts = facts;
+        for &topic in topics {
+            if topic != Topic::Patients {
+                self.advance(&[topic], 1);
+            } else if concerns_patients {
+                self.has_name_from_copy = false;
+                self.advance(&[topic], 1);
+            }
         }
     }
 

@@ -85,6 +85,7 @@ mod succession;
 mod supervisor;
 mod tallies;
 mod teaching;
+mod todays_patients;
 mod unreadable;
 mod workers;
 mod working_copies;

@@ -15,7 +15,7 @@ use crate::{Caller, lock};
 
 /// Every topic changes this often, for what nothing announces: an expired encounter, or a reader's new qualification.
 const REFRESH_MS: u64 = 5 * 60_000;
-/// A correction or a consent can concern any clinician's patients, whose topics then change at most this often.
+/// A correction can concern any patient, and a consent any prompt. Their topics then change at most this often.
 const ACCESS_PAUSE_MS: u64 = 25_000;
 /// While a site's case can ring, time alone can start an alarm: a finding escalates, or a reserved emergency is released.
 const RINGING_PAUSE_MS: u64 = 4_000;
@@ -44,6 +44,8 @@ impl Consoles {
         // A document that cannot be loaded must not stop the alarms.
         let is_reader = standards.roster(&caller.site).is_ok_and(|it| it.value.expert(&caller.user).is_some());
         let (now, today, access) = (runtime.monotonic(), standards.today().ok(), writer.changes.current().access);
+        // Read after `access`, so that it includes every change that this counts.
+        let facts = writer.changes.facts();
         let may_ring = self.worklists.book.ringing().iter().any(|it| it.involves(&caller.site));
         let has_access_changed = store.wakeups.with(caller, |watcher| {
             let is_fresh = watcher.refreshed.is_some_and(|(at, day)| now.since(at) < REFRESH_MS && day == today);
@@ -51,6 +53,7 @@ impl Consoles {
                 watcher.advance(Topic::VARIANTS, u32::from_be_bytes(runtime.random()).max(1));
                 watcher.is_reader = is_reader;
                 (watcher.refreshed, watcher.access) = (Some((now, today)), Some((now, access)));
+                watcher.facts = facts;
             } else if watcher.access.is_some_and(|(at, seen)| seen != access && now.since(at) >= ACCESS_PAUSE_MS) {
                 watcher.access = Some((now, access));
                 return true;
@@ -60,7 +63,9 @@ impl Consoles {
         // The order book announces under its own lock, so it is not asked under the watchers'.
         let outdated = has_access_changed.then(|| laboratory.orders.topics_with_patients(caller));
         store.wakeups.with(caller, |watcher| {
-            watcher.advance(outdated.unwrap_or_default(), 1);
+            if let Some(topics) = outdated {
+                watcher.follow_access_change(topics, facts);
+            }
             let paused_ms = watcher.access.map_or(0, |(at, _)| ACCESS_PAUSE_MS.saturating_sub(now.since(at)));
             let watch = |&topic: &Topic| {
                 let (stamp, changed) = watcher.watch(topic);

@@ -123,7 +123,7 @@ impl Consents {
             return Ok(denial);
         }
         let denial = self.recorder.record(act, site, under, terms.clone(), |_, _| EvidenceProof::Attestation).await?;
-        self.changes.local_change();
+        self.changes.local_permission_change();
         Ok(denial)
     }
 

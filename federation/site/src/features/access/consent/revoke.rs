@@ -154,7 +154,7 @@ impl Consents {
 
     /// Has running transfers decided again, and waits until the local revocation is durable.
     pub(super) async fn enforce(&self, ticket: Ticket) -> Result<()> {
-        self.changes.local_change();
+        self.changes.local_permission_change();
         self.audit.durable(ticket).await
     }
 

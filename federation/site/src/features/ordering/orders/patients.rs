@@ -1,5 +1,8 @@
 //! Says who a patient is, and lists a clinician's patients of today. Both are derived at each use, so corrections apply
 //! at once.
+//!
+//! A consent or other permission changes a row only through a name from a working copy. A console whose list has none
+//! is not woken by one, so a new use of permissions in a row must set `Watcher::has_name_from_copy` too.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -96,6 +99,10 @@ impl OrderFollowUp {
         let mut all = Vec::new();
         for id in working.origins.fetchers.copies_under(unnamed.keys())? {
             all.extend(copies::copy(working.catalogue.view(), &id)?);
+        }
+        if !all.is_empty() {
+            // Noted before the copies are checked, so that any later revocation wakes the console.
+            working.store.wakeups.with(caller, |watcher| watcher.has_name_from_copy = true);
         }
         all.sort_by(|one, other| other.study.description.study_date.cmp(&one.study.description.study_date));
         for copy in all {

@@ -259,8 +259,10 @@ impl CaseWriter {
         let access = |it: &Case| {
             Vec::from_iter(it.state.assignments.iter().filter(|it| it.has_access && !it.is_pool()).map(|it| it.id))
         };
-        if before.is_some_and(|it| it.state.studies != case.state.studies || !access(&case).starts_with(&access(&it))) {
+        if before.as_ref().is_some_and(|before| before.state.studies != case.state.studies) {
             self.changes.local_change();
+        } else if before.is_some_and(|before| !access(&case).starts_with(&access(&before))) {
+            self.changes.local_permission_change();
         }
         Ok((case, ticket))
     }
