@@ -13,14 +13,6 @@ pub fn start_harvest(driver: &Driver) -> Attempt {
     driver.retry(|| driver.user(office(Site::City)).post("/harvests", &harvest)).map(drop)
 }
 
-/// Raises the daily budgets by what weeks of backfill and the comparison's own lookups take.
-pub fn grant_allowances(driver: &Driver) -> Attempt {
-    let keys = 4 * (driver.options.backlog + driver.options.visits) + 1000;
-    let allowance = |node| format!("[[allowance]]\nnode = '{node}'\nlive = {keys}\nbackfill = {keys}\n");
-    let draft = json!({"name": "lookup-allowances", "text": allowance(Host::County) + &allowance(Host::City)});
-    driver.user(office(Host::Core)).post("/policy-proposals", &draft).map(drop)
-}
-
 /// The city's studies from before this month, which tells them from the day's own.
 pub fn size(truth: &Truth) -> u64 {
     let this_month = calendar::month(0);

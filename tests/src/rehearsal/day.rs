@@ -16,10 +16,15 @@ use super::population::{Events, Plan};
 use super::questions::{self, Backlog};
 use super::truth::{Doctor, Site, Truth};
 use super::{
-    Attempt, End, backlog, calendar, consoles, count, death, in_parallel, ledger, lock, oversight, planted, resources,
-    text, year,
+    Attempt, End, backlog, budgets, calendar, consoles, count, death, in_parallel, ledger, light, lock, oversight,
+    planted, resources, text, year,
 };
 use crate::let_pass;
+
+/// Where histories are compared: at one site of each hospital's node.
+const HOSPITALS: [Site; 3] = [Site::County, Site::City, Site::East];
+/// The same before the rounds. A light replica would keep the entries, which its visits should have to download.
+const ARCHIVES: [Site; 2] = [Site::County, Site::City];
 
 /// Runs a rehearsal and writes its page. A failed one keeps the nodes' directories and logs.
 pub fn rehearse(options: &Options) -> Report {
@@ -34,8 +39,8 @@ pub fn rehearse(options: &Options) -> Report {
         for doctor in consoles::doctors(driver) {
             scope.spawn(move || consoles::keep_open(driver, doctor, end));
         }
-        for township in 0..options.townships {
-            scope.spawn(move || consoles::keep_readers_open(driver, Site::Township(township), end));
+        for township in Site::townships(options) {
+            scope.spawn(move || consoles::keep_readers_open(driver, township, end));
         }
         scope.spawn(|| consoles::keep_department_open(driver, end));
         day.run().map(|()| std::mem::take(&mut day.truth))
@@ -126,8 +131,8 @@ impl Day<'_> {
         let next_settings = ["critical_minutes = 1\nreport_minutes.hosted = 1\n", "critical_minutes = 1440\n"];
         for (events, text) in late.steps.iter().zip(next_settings) {
             self.perform_all(events);
-            self.compare_histories(events.iter());
-            questions::settle(driver, &[questions::pool(&self.truth)], Backlog::MayWait);
+            self.compare_histories(&ARCHIVES, events.iter());
+            questions::settle(driver, &[questions::pool(&self.truth, Site::County)], Backlog::MayWait);
             let draft = json!({"name": "consultation-settings", "text": text});
             driver.user(office(Host::Core)).post("/policy-proposals", &draft)?;
             await_ledger(driver)?;
@@ -142,14 +147,17 @@ impl Day<'_> {
         backlog::await_end(driver, &self.truth)?;
         backlog::report_rate(driver, &self.truth, harvest_began);
         // No history is exact until the notice of the backlog is withdrawn.
-        questions::settle(driver, &questions::histories(&self.truth, [plan.first[0].person()]), Backlog::Registered);
+        let first = questions::histories(&self.truth, &HOSPITALS, [plan.first[0].person()]);
+        questions::settle(driver, &first, Backlog::Registered);
+        light::await_pruning(driver)?;
         journal.note(&format!("comparing everything for {} patients", self.truth.charts.len()));
         let everybody = self.truth.charts.iter().flat_map(|(person, chart)| match chart.orders.len() {
             0 => vec![questions::history(&self.truth, *person, Doctor::comparing(Site::County))],
-            _ => questions::histories(&self.truth, [*person]),
+            _ => questions::histories(&self.truth, &HOSPITALS, [*person]),
         });
         questions::settle(driver, &Vec::from_iter(everybody), Backlog::Registered);
         self.compare_lists(Backlog::Registered);
+        budgets::report_keys(driver)?;
         if options.idle_seconds > 0 {
             journal.note("the consoles are idle");
             let copied = || driver.status(Host::County).map(|it| count(&it["off_site"][0]["written_bytes"]) as f64);
@@ -161,7 +169,7 @@ impl Day<'_> {
         }
         oversight::inspect(driver, self.alliance, &mut self.truth)?;
         questions::settle(driver, &[questions::critical_tally(&self.truth)], Backlog::Registered);
-        let sites = Site::all(options.townships);
+        let sites = Site::all(options);
         questions::settle(
             driver,
             &Vec::from_iter(sites.into_iter().map(questions::flagged_users)),
@@ -172,13 +180,14 @@ impl Day<'_> {
     }
 
     fn county_visits(&self) -> usize {
-        self.truth.orders().filter(|order| order.exam.site != Site::City).count()
+        self.truth.orders().filter(|order| Host::of(order.exam.site) == Host::County).count()
     }
 
     /// The backfill overlaps the day, so their entries are told apart by their authors.
     fn report_storage(&self, morning: &Morning) {
         let (journal, visits) = (&self.driver.journal, self.county_visits());
         let entries = ledger::entries(&self.driver.endpoint(Host::Core).directory());
+        light::report_size(self.driver, entries.len());
         let county = ledger::written_by(&entries, &morning.county).filter(|it| it.index >= morning.ledger_size);
         journal.figure(&format!("Ledger, a county visit (of {visits})"), ledger::cost(county, visits));
         let studies = Vec::from_iter(self.truth.studies().filter(|it| it.exam.site == Site::City));
@@ -195,9 +204,9 @@ impl Day<'_> {
         let Day { driver, plan, .. } = *self;
         backlog::start_harvest(driver)?;
         if driver.options.backlog_first > 0 {
-            backlog::grant_allowances(driver)?;
+            budgets::scale_lookups(driver)?;
             backlog::await_end(driver, &self.truth)?;
-            self.compare_histories(plan.first.iter());
+            self.compare_histories(&ARCHIVES, plan.first.iter());
             self.perform_all(&plan.first);
         } else {
             let began = Instant::now();
@@ -207,11 +216,12 @@ impl Day<'_> {
             let waiting = backlog::size(&self.truth).saturating_sub(driver.retry(|| backlog::registered(driver))?);
             let value = format!("after {} s, with {waiting} studies waiting", began.elapsed().as_secs());
             driver.journal.figure("Visit that accepts the city's CT of three weeks ago", value);
-            backlog::grant_allowances(driver)?;
+            budgets::scale_lookups(driver)?;
         }
         let returning = plan.rounds.iter().flatten().filter(|event| self.truth.charts.contains_key(&event.person()));
         // A namesake's study that is first registered during the merge gets a second record afterwards.
-        self.compare_histories(returning.chain(plan.past.iter().filter(|event| event.person().is_namesake)));
+        let namesakes = plan.past.iter().filter(|event| event.person().is_namesake);
+        self.compare_histories(&ARCHIVES, returning.chain(namesakes));
         await_ledger(driver)
     }
 
@@ -260,21 +270,21 @@ impl Day<'_> {
     fn compare<'e>(&self, events: impl Iterator<Item = &'e Box<dyn Event>>) {
         let driver = self.driver;
         driver.journal.note("comparing");
-        self.compare_histories(events);
+        self.compare_histories(&HOSPITALS, events);
         self.compare_lists(Backlog::MayWait);
         if let Err(problem) = await_ledger(driver) {
             driver.journal.differ(Kind::Request, "replication", vec![problem]);
         }
     }
 
-    fn compare_histories<'e>(&self, events: impl Iterator<Item = &'e Box<dyn Event>>) {
+    fn compare_histories<'e>(&self, sites: &[Site], events: impl Iterator<Item = &'e Box<dyn Event>>) {
         let mut seen = BTreeSet::new();
         let persons = events.map(|event| event.person()).filter(|person| seen.insert(*person));
-        questions::settle(self.driver, &questions::histories(&self.truth, persons), Backlog::MayWait);
+        questions::settle(self.driver, &questions::histories(&self.truth, sites, persons), Backlog::MayWait);
     }
 
     fn compare_lists(&self, backlog: Backlog) {
-        let sites = Site::all(self.driver.options.townships);
+        let sites = Site::all(&self.driver.options);
         let mut all = questions::lists(&self.truth, &sites, &self.plan.doctors);
         all.extend(questions::home_pages(&self.truth, &sites, &self.plan.doctors));
         all.extend(questions::standing_offers(&self.truth));
@@ -311,7 +321,7 @@ fn perform(driver: &Driver, truth: &Truth, events: &Events, index: usize) {
     }
 }
 
-/// Waits until every node has what the county and the core have written, such as opt-outs, which no history shows.
+/// Waits until every node has what the counties and the core have written, such as opt-outs, which no history shows.
 fn await_ledger(driver: &Driver) -> Attempt {
     let await_status = |host: Host, field: &str, is_reached: &dyn Fn(u64) -> bool| {
         driver.retry(|| {
@@ -319,8 +329,9 @@ fn await_ledger(driver: &Driver) -> Attempt {
             if is_reached(value) { Ok(value) } else { Err(format!("{field} stays {value} at {host}")) }
         })
     };
-    await_status(Host::County, "outbox_pending", &|pending| pending == 0)?;
-    await_status(Host::Core, "outbox_pending", &|pending| pending == 0)?;
+    for host in [Host::County, Host::East, Host::Core] {
+        await_status(host, "outbox_pending", &|pending| pending == 0)?;
+    }
     let size = await_status(Host::Core, "ledger_size", &|_| true)?;
     Host::ALL.into_iter().try_for_each(|host| await_status(host, "certified_size", &|it| it >= size).map(drop))
 }

@@ -1,7 +1,9 @@
 //! A death of the county's server: its last work, what must survive, and what its operator sends again.
 
+use std::thread;
+
 use super::alliance::Alliance;
-use super::driver::{Driver, Host};
+use super::driver::{Driver, Host, office};
 use super::journal::Kind;
 use super::population::{Death, Events, Successor};
 use super::questions::{self, Backlog};
@@ -33,19 +35,46 @@ pub fn rehearse(driver: &Driver, alliance: &mut Alliance, truth: &mut Truth, dea
     alliance.await_new_keys(driver)?;
     journal.end_outage();
 
-    compare_acknowledged(driver, truth, death, &work)?;
+    thread::scope(|scope| {
+        let reconciling = scope.spawn(|| await_neighbours(driver).map(|()| report("has its neighbours' records")));
+        fill_the_gap(driver, alliance, truth, death, &work, &old)?;
+        report("shares again");
+        reconciling.join().expect("the wait does not panic")
+    })?;
+    Ok(old)
+}
+
+/// Every other hospital returns the records that it shares with the county (docs/reference/restores.md).
+fn await_neighbours(driver: &Driver) -> Attempt {
+    driver.retry(|| {
+        let deliveries = driver.user(office(Host::County)).get("/deliveries")?;
+        match deliveries["awaited"].as_array() {
+            Some(awaited) if awaited.is_empty() => Ok(()),
+            _ => Err(format!("the county still awaits the records of {}", deliveries["awaited"])),
+        }
+    })
+}
+
+/// The operator's steps up to the confirmation.
+fn fill_the_gap(
+    driver: &Driver,
+    alliance: &Alliance,
+    truth: &mut Truth,
+    death: &Death,
+    work: &LastWork,
+    old: &Node,
+) -> Attempt {
+    compare_acknowledged(driver, truth, death, work)?;
     death.tail.iter().for_each(|event| event.record(truth));
     if death.successor == Successor::EmptyMachine {
         let deleted = death.tail.iter().map(|it| lock(&driver.sent).delete_images(it.person(), &work.copy_lost));
-        let (deleted, imported) = (deleted.sum::<usize>() as u64, alliance.import_from(&old)?);
+        let (deleted, imported) = (deleted.sum::<usize>() as u64, alliance.import_from(old)?);
         if imported < deleted {
             return Err(format!("{imported} of the {deleted} images that only the old machine has were imported"));
         }
     }
-    send_again(driver, alliance, &work)?;
-    alliance.confirm_restore(driver)?;
-    report("shares again");
-    Ok(old)
+    send_again(driver, alliance, work)?;
+    alliance.confirm_restore(driver)
 }
 
 fn work_to_the_end(driver: &Driver, alliance: &mut Alliance, truth: &mut Truth, death: &Death) -> Attempt<LastWork> {

@@ -24,27 +24,29 @@ pub enum Host {
     County,
     City,
     Regulator,
+    East,
     Newcomer,
     Township,
 }
 
 impl Host {
     /// The nodes of the first day.
-    pub const ALL: [Host; 4] = [Host::Core, Host::County, Host::City, Host::Regulator];
+    pub const ALL: [Host; 5] = [Host::Core, Host::County, Host::City, Host::Regulator, Host::East];
 
     /// Before the township moves.
     pub fn of(site: Site) -> Host {
         match site {
             Site::City => Host::City,
+            Site::East | Site::EastTownship(_) => Host::East,
             Site::Newcomer => Host::Newcomer,
-            _ => Host::County,
+            Site::County | Site::Township(_) | Site::Village => Host::County,
         }
     }
 }
 
 impl Display for Host {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(["core", "county", "city", "regulator", "newcomer", "town0"][*self as usize])
+        f.write_str(["core", "county", "city", "regulator", "east", "newcomer", "town0"][*self as usize])
     }
 }
 
@@ -61,7 +63,7 @@ pub fn office(site: impl Display) -> String {
     format!("{site}.office")
 }
 
-/// The account of the county's radiologist who reads a township's studies.
+/// The account of the county hospital's radiologist who reads a township's studies.
 pub fn reader(township: Site) -> String {
     format!("reader.{township}")
 }

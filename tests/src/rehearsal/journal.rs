@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use serde_json::Value;
 
+use super::driver::Host;
 use super::lock;
 use super::turnaround::Turnaround;
 
@@ -70,7 +71,7 @@ pub struct Usage {
 #[derive(Clone, Copy, Default)]
 pub struct Sample {
     pub second: f64,
-    pub nodes: [Usage; 4],
+    pub nodes: [Usage; Host::ALL.len()],
 }
 
 /// Times are seconds since the nodes were set up.

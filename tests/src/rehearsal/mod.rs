@@ -1,10 +1,11 @@
-//! A county's day on real nodes, compared with a truth that is computed from the manual: see docs/internals/rehearsal.md.
+//! Two counties' day on real nodes, compared with a truth computed from the manual: see docs/internals/rehearsal.md.
 //!
 //! `population` plans `events`. Each is performed through the `driver` and recorded in the `truth`, from which
 //! `questions` derives the right answers. `day`, `death` and `year` have the sequence.
 
 mod alliance;
 mod backlog;
+mod budgets;
 mod calendar;
 mod consoles;
 mod day;
@@ -14,6 +15,7 @@ mod events;
 mod follow_ups;
 mod journal;
 mod ledger;
+mod light;
 mod options;
 mod oversight;
 mod page;

@@ -41,8 +41,10 @@ macro_rules! options {
 options! {
     seed: 1, 1, "Chooses the population, its events and the order of the outages";
     townships: 3, 30, "Sites on the county's node, besides the county hospital";
-    visits: 40, 3000, "Visits with an order; every story occurs, even if that takes more";
-    readings: 16, 2000, "Township studies that the county reads";
+    east_townships: 2, 15, "The same in the second county, whose node has a light replica";
+    newest_entries: 256, 4096, "The ledger entries that the light replica always keeps";
+    visits: 46, 3000, "Visits with an order; every story occurs, even if that takes more";
+    readings: 16, 2000, "Township studies that the counties read";
     consoles: 8, 300, "Open consoles at the county's node";
     backlog: 100, 20000, "Studies of ten years in the city's PACS";
     backlog_first: 0, 0, "With 1, the day waits for the whole backlog, so that its rate is measured alone";
@@ -85,8 +87,10 @@ impl Options {
                 _ => return Err(format!("{} needs a value", pair[0])),
             }
         }
-        if options.rounds < ROUNDS_MIN || options.townships == 0 || options.workers == 0 {
-            return Err(format!("a rehearsal needs at least {ROUNDS_MIN} rounds, one township and one worker"));
+        if options.rounds < ROUNDS_MIN || options.townships.min(options.east_townships) == 0 || options.workers == 0 {
+            return Err(format!(
+                "a rehearsal needs at least {ROUNDS_MIN} rounds, a worker and a township in each county"
+            ));
         }
         if options.deaths > 2 {
             return Err("the county's server dies at most twice".into());

@@ -6,7 +6,7 @@ use super::journal::{Latencies, Report, Sample};
 const STYLE: &str = "body{font:15px/1.5 sans-serif;max-width:960px;margin:2em auto;padding:0 1em;color:#222}\
     table{border-collapse:collapse;width:100%}svg{width:100%;font-size:12px}\
     td,th{border-bottom:1px solid #ddd;padding:3px 8px;text-align:left;vertical-align:top;white-space:pre-line}";
-const COLOURS: [&str; 4] = ["#666666", "#0072b2", "#d55e00", "#009e73"];
+const COLOURS: [&str; Host::ALL.len()] = ["#666666", "#0072b2", "#d55e00", "#009e73", "#cc79a7"];
 
 fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;")
@@ -96,7 +96,7 @@ impl Report {
         let points = lines.iter().flat_map(|(_, points)| points);
         let (last, top) = points.fold((1.0, 1.0), |(last, top), (second, value)| (second.max(last), value.max(top)));
         let (x, y) = (|second: f64| 60.0 + 780.0 * second / last, |value: f64| 190.0 - 180.0 * value / top);
-        let mut svg = String::from("<text x='860' y='110' fill='#c88'>outages</text>");
+        let mut svg = String::from("<text x='860' y='140' fill='#c88'>outages</text>");
         for (from, to) in self.outages.iter().map(|(from, to)| (x(*from), x(to.min(last)))) {
             svg += &format!("<rect x='{from:.0}' y='10' width='{:.0}' height='180' fill='#fbe9e9'/>", to - from);
         }

@@ -9,7 +9,7 @@ use crate::Chance;
 type Story = fn(&mut Planner, Person, usize);
 
 /// Each story, and how often it occurs in a thousand visits. It occurs at least once.
-const STORIES: [(Story, usize); 11] = [
+const STORIES: [(Story, usize); 15] = [
     (returns, 100),
     (is_referred_before_the_reading, 10),
     (is_examined_again, 10),
@@ -21,6 +21,10 @@ const STORIES: [(Story, usize); 11] = [
     (is_examined_despite_an_acceptance, 4),
     (is_never_checked, 2),
     (repeats_a_namesakes_study, 2),
+    (moves_to_the_east, 10),
+    (is_referred_to_the_east, 15),
+    (comes_from_the_east, 15),
+    (opts_out_of_the_easts_study, 4),
 ];
 
 /// Either side of each validity.
@@ -82,6 +86,7 @@ struct Planner {
     /// At the end of the stories so far.
     truth: Truth,
     townships: usize,
+    east_townships: usize,
     persons: usize,
     exams: usize,
     visits: usize,
@@ -104,6 +109,7 @@ impl Plan {
             chance: Chance::seeded(options.seed as u64),
             truth: Truth::default(),
             townships: options.townships,
+            east_townships: options.east_townships,
             persons: 0,
             exams: 0,
             visits: 0,
@@ -137,10 +143,15 @@ fn doctors(options: &Options) -> Vec<Doctor> {
     let sites = Vec::from_iter((0..options.townships).map(Site::Township).chain([Site::County]));
     let each = options.consoles.div_ceil(sites.len()).max(1 + options.visits / 100 / sites.len().min(4));
     let county = (0..each).flat_map(|number| sites.iter().map(move |&site| Doctor { site, number }));
-    county
-        .chain((0..each).map(|number| Doctor { site: Site::City, number }))
-        .chain([Doctor::first(Site::Village)])
-        .collect()
+    let mut doctors = Vec::from_iter(county);
+    let mut employ = |site, count: usize| doctors.extend((0..count).map(|number| Doctor { site, number }));
+    employ(Site::City, each);
+    employ(Site::Village, 1);
+    employ(Site::East, each);
+    for township in 0..options.east_townships {
+        employ(Site::EastTownship(township), 1 + options.visits / 200 / options.east_townships);
+    }
+    doctors
 }
 
 impl Planner {
@@ -155,6 +166,18 @@ impl Planner {
 
     fn township(&mut self) -> Site {
         Site::Township(self.chance.below(self.townships))
+    }
+
+    fn east_township(&mut self) -> Site {
+        Site::EastTownship(self.chance.below(self.east_townships))
+    }
+
+    /// The east gets a third. The first township gets a double share, so that its alerts outgrow their list.
+    fn any_township(&mut self) -> Site {
+        if self.chance.below(3) == 0 {
+            return self.east_township();
+        }
+        Site::Township(self.chance.below(self.townships + 1) % self.townships)
     }
 
     fn exam(&mut self, person: Person, site: Site, item: &'static Item) -> Exam {
@@ -258,15 +281,17 @@ impl Planner {
         Box::new(OptOut { person, site })
     }
 
-    /// New patients make up the day's numbers. The first comes too late to be read.
+    /// New patients make up the day's numbers. In each county, the first comes too late to be read.
     fn add_single_visits(&mut self, options: &Options) {
-        let (person, township) = (self.person(), self.township());
-        self.visit(options.rounds - 1, person, township, HEAD_CT, Intent::Examine);
+        for township in [self.township(), self.east_township()] {
+            let person = self.person();
+            self.visit(options.rounds - 1, person, township, HEAD_CT, Intent::Examine);
+        }
         while self.visits < options.visits {
             let (site, rounds) = if self.readings < options.readings {
-                (self.township(), options.rounds - 1)
+                (self.any_township(), options.rounds - 1)
             } else {
-                (self.pick(&[Site::County, Site::County, Site::City]), options.rounds)
+                (self.pick(&[Site::County, Site::County, Site::East, Site::City]), options.rounds)
             };
             let (person, item, round) = (self.person(), self.pick(&ITEMS), self.chance.below(rounds));
             let exam = Exam { is_thick: self.chance.below(10) == 0, ..self.exam(person, site, item) };
@@ -396,11 +421,50 @@ fn has_critical_findings(planner: &mut Planner, person: Person, round: usize) {
     }
 }
 
+/// The study was registered before the day, so the light replica has pruned its entries first.
+fn moves_to_the_east(planner: &mut Planner, person: Person, round: usize) {
+    let home = planner.township();
+    let holder = planner.pick(&[home, Site::County]);
+    let township = planner.east_township();
+    let item = planner.pick(&ITEMS);
+    planner.earlier(person, holder, item, 14);
+    planner.visit(round, person, township, item, Intent::Accept);
+    planner.visit(round + 3, person, Site::East, item, Intent::Repeat("01"));
+}
+
+fn is_referred_to_the_east(planner: &mut Planner, person: Person, round: usize) {
+    let township = planner.township();
+    let item = planner.pick(&ITEMS);
+    let exam = planner.visit(round, person, township, item, Intent::Examine);
+    planner.report(round + 1, exam, Finding::Ordinary);
+    planner.visit(round + 3, person, Site::East, item, Intent::Accept);
+}
+
+fn comes_from_the_east(planner: &mut Planner, person: Person, round: usize) {
+    let township = planner.east_township();
+    let item = planner.pick(&ITEMS);
+    let finding = planner.pick(&[Finding::Ordinary, Finding::Acknowledged]);
+    let exam = planner.visit(round, person, township, item, Intent::Examine);
+    planner.report(round + 1, exam, finding);
+    planner.visit(round + 2, person, Site::County, item, Intent::Accept);
+}
+
+/// The holder must refuse the study even after it has pruned the other county's entry with the opt-out.
+fn opts_out_of_the_easts_study(planner: &mut Planner, person: Person, round: usize) {
+    let site = planner.township();
+    let item = planner.pick(&ITEMS);
+    planner.earlier(person, Site::East, item, 14);
+    planner.add(round, OptOut { person, site });
+    planner.visit(round + 3, person, Site::County, item, Intent::Accept);
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+    use crate::rehearsal::driver::Host;
+    use crate::rehearsal::truth::Outcome;
 
     fn truth_of(plan: &Plan) -> Truth {
         let (mut truth, morning) = (Truth::default(), plan.late.steps.iter().chain([&plan.past, &plan.first]));
@@ -419,6 +483,19 @@ mod tests {
             assert_eq!(BTreeSet::from_iter(truth.studies().map(|it| it.counts_as)).len(), 8, "seed {seed}");
             let unchecked = truth.studies().filter(|it| it.counts_as == "never_checked");
             assert_eq!(Vec::from_iter(unchecked.map(|it| it.exam.site)), [Site::Village; 3], "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn in_a_small_day_each_county_accepts_a_study_of_the_other() {
+        for seed in 1..20 {
+            let truth = truth_of(&Plan::new(&Options { seed, ..Options::small() }));
+            for (holder, requester) in [(Host::County, Host::East), (Host::East, Host::County)] {
+                let mut orders = truth.orders().filter(|order| Host::of(order.exam.site) == requester);
+                let has_accepted = orders
+                    .any(|order| matches!(order.outcome, Outcome::Accepted(study) if Host::of(study.site) == holder));
+                assert!(has_accepted, "seed {seed}: {requester} accepts nothing of {holder}");
+            }
         }
     }
 

@@ -48,7 +48,7 @@ pub fn watch(driver: &Driver, end: &End) {
 }
 
 /// Runs `work`, and returns the seconds that it took and each node's processor time meanwhile.
-pub fn cost_of(driver: &Driver, work: impl FnOnce()) -> (f64, [f64; 4]) {
+pub fn cost_of(driver: &Driver, work: impl FnOnce()) -> (f64, [f64; Host::ALL.len()]) {
     let spent = || Host::ALL.map(|host| driver.endpoint(host).cpu_seconds());
     let (began, before) = (Instant::now(), spent());
     work();

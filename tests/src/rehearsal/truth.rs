@@ -5,6 +5,7 @@ use std::fmt;
 use std::iter::repeat_n;
 
 use super::calendar;
+use super::options::Options;
 
 /// A harvest retrieves and checks the studies of this many days (docs/integrate/pacs.md).
 pub const RECENT_DAYS: usize = 90;
@@ -19,6 +20,9 @@ pub enum Site {
     Township(usize),
     /// On the county's node. Its HIS sends no orders, and its doctor checks none.
     Village,
+    /// The second county's hospital, whose node has a light replica.
+    East,
+    EastTownship(usize),
     /// A hospital that works alone, and joins after the first day.
     Newcomer,
 }
@@ -27,9 +31,38 @@ impl Site {
     /// The township that gets its own node.
     pub const MOVER: Site = Site::Township(0);
 
+    /// The hospitals that read their townships' studies.
+    pub const PROVIDERS: [Site; 2] = [Site::County, Site::East];
+
     /// Those of the first day.
-    pub fn all(townships: usize) -> Vec<Site> {
-        [Site::County, Site::City, Site::Village].into_iter().chain((0..townships).map(Site::Township)).collect()
+    pub fn all(options: &Options) -> Vec<Site> {
+        let mut sites = vec![Site::County, Site::City, Site::Village];
+        sites.extend((0..options.townships).map(Site::Township));
+        sites.push(Site::East);
+        sites.extend((0..options.east_townships).map(Site::EastTownship));
+        sites
+    }
+
+    /// Those of both counties.
+    pub fn townships(options: &Options) -> Vec<Site> {
+        Site::all(options).into_iter().filter(|site| site.provider().is_some()).collect()
+    }
+
+    /// The hospital that reads this township's studies.
+    pub fn provider(self) -> Option<Site> {
+        match self {
+            Site::Township(_) => Some(Site::County),
+            Site::EastTownship(_) => Some(Site::East),
+            Site::County | Site::City | Site::Village | Site::East | Site::Newcomer => None,
+        }
+    }
+
+    /// In this site's county.
+    pub fn first_township(self) -> Site {
+        match self {
+            Site::East | Site::EastTownship(_) => Site::EastTownship(0),
+            _ => Site::Township(0),
+        }
     }
 
     /// Also its AE title and its HL7 facility.
@@ -45,6 +78,8 @@ impl fmt::Display for Site {
             Site::City => write!(f, "city"),
             Site::Township(number) => write!(f, "town{number}"),
             Site::Village => write!(f, "village"),
+            Site::East => write!(f, "east"),
+            Site::EastTownship(number) => write!(f, "east{number}"),
             Site::Newcomer => write!(f, "newcomer"),
         }
     }
@@ -143,8 +178,8 @@ impl Person {
         let start = match site {
             Site::County => 0,
             Site::City => 1,
-            Site::Village | Site::Newcomer => 2,
-            Site::Township(number) => 3 + number,
+            Site::Village | Site::East | Site::Newcomer => 2,
+            Site::Township(number) | Site::EastTownship(number) => 3 + number,
         };
         format!("{}{}", if self.is_namesake { 'N' } else { 'P' }, 7_000_000 + start + self.number)
     }
@@ -207,7 +242,7 @@ impl Exam {
     }
 
     pub fn is_hosted(&self) -> bool {
-        matches!(self.site, Site::Township(_)) && self.age_days <= 7
+        self.site.provider().is_some() && self.age_days <= 7
     }
 
     pub fn age_on(&self, day: usize) -> usize {
@@ -382,6 +417,11 @@ impl Truth {
 
     pub fn studies(&self) -> impl Iterator<Item = &Study> {
         self.charts.values().flat_map(|chart| &chart.studies)
+    }
+
+    /// The studies that this hospital reads for its townships.
+    pub fn hosted_by(&self, provider: Site) -> impl Iterator<Item = &Study> {
+        self.studies().filter(move |study| study.exam.is_hosted() && study.exam.site.provider() == Some(provider))
     }
 
     pub fn orders(&self) -> impl Iterator<Item = &Order> {

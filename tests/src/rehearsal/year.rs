@@ -12,7 +12,7 @@ use super::journal::Kind;
 use super::planted::{plant, plant_swaps};
 use super::questions::{self, Backlog, Question};
 use super::truth::{CHEST_CT, Doctor, Exam, Finding, Person, Site, Study, Term, Truth};
-use super::{Attempt, in_parallel, text};
+use super::{Attempt, budgets, in_parallel, text};
 
 /// The default for contracts and tokens.
 const TERM_DAYS: usize = 365;
@@ -25,7 +25,7 @@ const VISITORS_COMPARED: usize = 12;
 const PATIENTS_READ_BACK: usize = 200;
 /// The county's programs. Only the first one's token is renewed in time.
 const TOKENS: [&str; 2] = ["his", "ris"];
-const REMAINING: [Host; 5] = [Host::Core, Host::County, Host::Regulator, Host::Newcomer, Host::Township];
+const REMAINING: [Host; 6] = [Host::Core, Host::County, Host::Regulator, Host::East, Host::Newcomer, Host::Township];
 
 struct Year<'a> {
     driver: &'a mut Driver,
@@ -54,6 +54,7 @@ pub fn rehearse(driver: &mut Driver, alliance: &mut Alliance, truth: Truth, doct
     year.lose_city()?;
     year.warn()?;
     year.expire()?;
+    year.travel()?;
     year.close_alliance()?;
     year.plant_faults()?;
     let swapped = [14; 2].map(|age_days| year.exam(Site::Newcomer, age_days));
@@ -127,7 +128,7 @@ impl Year<'_> {
         }
         let (reader, expert) = (reader(Site::MOVER), Doctor::first(Site::City).to_string());
         self.alliance.publish_roster(Host::City, [expert.clone()]);
-        self.settle(questions::histories(&self.truth, [asked.person, owed.person]));
+        self.settle(questions::histories(&self.truth, &[Site::County, Site::City], [asked.person, owed.person]));
         let asked = self.driver.retry(|| self.request_case(asked, &reader, Site::County))?;
         let owed = self.driver.retry(|| self.request_case(owed, &expert, Site::City))?;
         self.settle([
@@ -157,6 +158,7 @@ impl Year<'_> {
             self.secrets.push(self.alliance.add_token(name)?);
             self.begin_term(Term::Token(name));
         }
+        budgets::restore_default_lookups(self.driver)?;
         self.compare_expiries();
         self.go_to(WARNING_DAY)?;
         self.renew(Site::Newcomer, TOKENS[0])?;
@@ -179,6 +181,14 @@ impl Year<'_> {
         self.visit(lapsed.person, Site::Newcomer)?;
         self.settle([questions::history(&self.truth, lapsed.person, Doctor::first(Site::County))]);
         Ok(())
+    }
+
+    /// Each county accepts a study of the other, under the new year's keys.
+    fn travel(&mut self) -> Attempt {
+        self.driver.journal.note("two patients travel between the counties");
+        let [western, eastern] = self.scan([Site::County, Site::East], 14)?;
+        self.visit(western.person, Site::EastTownship(0))?;
+        self.visit(eastern.person, Site::County)
     }
 
     /// The newcomer finds the county's studies throughout, and can use them only while it is a member.
@@ -276,7 +286,8 @@ impl Year<'_> {
 
     /// The county reads all of its open cases.
     fn read_township(&mut self) -> Attempt {
-        let cases = |truth: &Truth| [questions::pool(truth), questions::requested_cases(truth, Site::MOVER)];
+        let cases =
+            |truth: &Truth| [questions::pool(truth, Site::County), questions::requested_cases(truth, Site::MOVER)];
         self.settle(cases(&self.truth));
         let unread = self.truth.studies().filter(|it| it.finding.is_none()).map(|it| it.exam);
         for exam in Vec::from_iter(unread.filter(|it| it.site == Site::MOVER && it.is_hosted())) {
@@ -335,8 +346,9 @@ impl Year<'_> {
         let mut granted = Vec::new();
         for &person in &self.patients {
             lookups.push(questions::opt_out(truth, person));
-            lookups
-                .extend([Site::County, Site::MOVER].map(|site| questions::history(truth, person, Doctor::first(site))));
+            for site in [Site::County, Site::MOVER, Site::East] {
+                lookups.push(questions::history(truth, person, Doctor::first(site)));
+            }
             let studies = Vec::from_iter(truth.history(person).map(|study| study.exam));
             let order = studies.last().map(|last| Exam { site: Site::Newcomer, day: truth.day, age_days: 0, ..*last });
             lookups.extend(order.map(|order| questions::offer(truth, order, Doctor::first(order.site))));

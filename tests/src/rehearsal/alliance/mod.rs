@@ -10,32 +10,34 @@ use std::time::Duration;
 use rocksdb::DB;
 use serde_json::json;
 
-use super::Attempt;
 use super::driver::{Account, CORE_DOCTOR, Driver, Endpoint, Host, PASSWORD, office, reader};
 use super::options::{Options, seconds};
 use super::oversight::directory;
 use super::truth::{Doctor, Site};
 use super::wire::dicom::modality_title;
 use super::wire::links::Links;
+use super::{Attempt, budgets};
 use crate::node::Environment;
 use crate::{Client, Federation, Node, Orthanc, Role, S3, Scratch, Seat, free_port, let_pass};
 
-/// In the order of [`Host`]. The core is a node of its own, so that both hospitals can lose it.
-const SEATS: [Seat; 4] = [
+/// In the order of [`Host`]. The core is a node of its own, so that all hospitals can lose it.
+const SEATS: [Seat; 5] = [
     Seat::new("core", "CORE", Role::Core),
     Seat::new("county", "COUNTY", Role::Member),
     Seat::new("city", "CITY", Role::Member),
     Seat::new("regulator", "REGULATOR", Role::Observer),
+    Seat::new("east", "EAST", Role::Member),
 ];
 /// What the keys of vault table 471 begin with (docs/reference/formats.md). It has each site's examinations and savings.
 const SITE_EXAMINATIONS: [u8; 3] = [0xFF, 0x01, 0xD7];
 
 /// The node that is killed and the node that is cut off, in successive rounds.
-const OUTAGES: [(Host, Host); 4] = [
-    (Host::County, Host::Regulator),
-    (Host::Regulator, Host::County),
+const OUTAGES: [(Host, Host); 5] = [
+    (Host::Regulator, Host::City),
+    (Host::East, Host::County),
     (Host::City, Host::Core),
-    (Host::Core, Host::City),
+    (Host::Core, Host::East),
+    (Host::County, Host::Regulator),
 ];
 
 pub fn outage_of(options: &Options, round: usize) -> (Host, Host) {
@@ -61,16 +63,18 @@ impl Alliance {
         let round_trip = Duration::from_millis(options.round_trip_ms as u64);
         let mut links = Links::new(round_trip);
         let endpoints = Vec::from(Host::ALL.map(|host| {
-            let sites = Site::all(options.townships).into_iter().filter(|site| Host::of(*site) == host);
+            let sites = Site::all(options).into_iter().filter(|site| Host::of(*site) == host);
             configure(&nodes[host as usize], sites, &mut links, options)
         }));
+        let light = format!("replica = 'light'\nnewest_entries = {}", options.newest_entries);
+        nodes[Host::East as usize].replace_section("ledger", &light);
         // Orthanc collects all matches before it sends one, and a node cancels after this many.
         let settings = json!({"LimitFindResults": 1000});
         let pacs = Orthanc::start("PACS", &[("TESSERA", nodes[Host::City as usize].dicom)], settings);
         let s3 = (options.deaths > 0).then(|| dead_server::add_copy(&scratch, &clock, &nodes[Host::County as usize]));
         let mut alliance =
             Alliance { standby: None, s3, federation: Federation::of(scratch, nodes, &[]), pacs, links, clock };
-        let sites = Site::all(options.townships).into_iter().map(|site| (Host::of(site), site.to_string()));
+        let sites = Site::all(options).into_iter().map(|site| (Host::of(site), site.to_string()));
         let sites = sites.chain([Host::Core, Host::Regulator].map(|host| (host, host.to_string())));
         let accounts = sites.flat_map(|(host, site)| alliance.add_accounts(host, &site, options, doctors)).collect();
         alliance.prepare(options);
@@ -96,10 +100,12 @@ impl Alliance {
         let password = printed.lines().find_map(|line| line.strip_prefix("password: ")).expect("a password");
         let client = Client::anonymous(self.node(host)).signed_in(&name, password);
         accounts.insert(name, Account::new(host, password));
-        let observers = [Doctor::comparing(Site::County), Doctor::comparing(Site::City), Doctor::snooping(Site::City)];
-        let doctors = doctors.iter().chain(&observers).filter(|doctor| doctor.site.to_string() == site);
-        let readers = (0..options.townships).filter(|_| site == Site::County.to_string());
-        let readers = readers.map(|number| (reader(Site::Township(number)), "radiologist"));
+        let comparing = [Site::County, Site::City, Site::East].map(Doctor::comparing);
+        let snooping = [Doctor::snooping(Site::City)];
+        let doctors =
+            doctors.iter().chain(&comparing).chain(&snooping).filter(|doctor| doctor.site.to_string() == site);
+        let providers = Site::PROVIDERS.into_iter().filter(|provider| provider.to_string() == site);
+        let readers = providers.flat_map(|provider| readers_at(provider, options)).map(|name| (name, "radiologist"));
         let doctors = doctors.map(Doctor::to_string).chain((host == Host::Core).then(|| CORE_DOCTOR.to_owned()));
         for (name, role) in doctors.map(|name| (name, "physician")).chain(readers) {
             let user = json!({"name": name, "password": PASSWORD, "roles": [role], "title": "associate-chief"});
@@ -111,16 +117,24 @@ impl Alliance {
 
     fn prepare(&self, options: &Options) {
         self.run(Host::Core, "policy set --encounter-access true");
-        self.run(Host::Core, &format!("quota city {}", 2 + options.backlog / 20_000));
-        self.run(Host::City, &format!("ae add PACS --address {} --allow store", self.pacs.address()));
-        for site in Site::all(options.townships) {
-            self.add_modality(Host::of(site), site);
-            if let Site::Township(_) = site {
-                let hosting = format!("consult hosting --site {site} --provider county --mode whole");
-                self.run(Host::County, &format!("{hosting} --responsible {}", Doctor::first(site)));
+        let factor = budgets::time_compression(options);
+        // The ledger rejects a quota that changes nothing.
+        if factor > 1 {
+            for host in budgets::HOSPITALS {
+                self.run(Host::Core, &format!("quota {host} {factor}"));
             }
         }
-        self.publish_roster(Host::County, (0..options.townships).map(|number| reader(Site::Township(number))));
+        self.run(Host::City, &format!("ae add PACS --address {} --allow store", self.pacs.address()));
+        for site in Site::all(options) {
+            self.add_modality(Host::of(site), site);
+            if let Some(provider) = site.provider() {
+                let hosting = format!("consult hosting --site {site} --provider {provider} --mode whole");
+                self.run(Host::of(site), &format!("{hosting} --responsible {}", Doctor::first(site)));
+            }
+        }
+        for provider in Site::PROVIDERS {
+            self.publish_roster(Host::of(provider), readers_at(provider, options));
+        }
         let sites = self.federation.scratch.file("sites.csv", directory::sheet(options)).display().to_string();
         self.node(Host::Core).run(&["directory", "import", &sites]).success();
         self.federation.settle();
@@ -161,7 +175,9 @@ impl Alliance {
 
     /// A node sends regulators its tallies daily, and when it starts.
     pub fn cause_tally(&mut self, driver: &Driver) {
-        self.restart(driver, Host::County, "sends its tally", |_| {});
+        for provider in Site::PROVIDERS {
+            self.restart(driver, Host::of(provider), "sends its tally", |_| {});
+        }
     }
 
     pub fn tally_often(&mut self, driver: &Driver, host: Host) {
@@ -191,6 +207,11 @@ impl Alliance {
         self.federation.nodes[host as usize].start();
         self.publish_process(driver, host);
     }
+}
+
+/// A county hospital has a radiologist for each of its townships.
+fn readers_at(provider: Site, options: &Options) -> Vec<String> {
+    Site::all(options).into_iter().filter(|site| site.provider() == Some(provider)).map(reader).collect()
 }
 
 /// As the operator of a stopped node can. The values are encrypted, so they can only be deleted.

@@ -72,9 +72,12 @@ impl Counts {
         }
         self.today(Host::of(exam.site)).add("records_written", true);
         // The late report waits in the county's pool.
-        let (provider, is_late) = (self.today(Site::County), truth.late_report == Some(exam));
-        provider.add("reports_due", is_late || study.finding.is_some());
-        provider.add("reports_late", is_late);
+        if let Some(provider) = exam.site.provider() {
+            let is_late = truth.late_report == Some(exam);
+            let cell = self.today(provider);
+            cell.add("reports_due", is_late || study.finding.is_some());
+            cell.add("reports_late", is_late);
+        }
     }
 }
 
@@ -88,7 +91,7 @@ fn identifiers<'a>(person: Person, studies: impl Iterator<Item = &'a Study>) -> 
 }
 
 /// A node needs a key for each identifier that it registers or looks up (docs/reference/access.md). The county looks up
-/// everybody, and the city the day's patients.
+/// everybody, and the city and the east the day's patients.
 ///
 /// It may ask again for the unstored keys after a kill, for those in flight at an outage, and for a visitor's two, which
 /// the HIS's messages and the doctor need at once.

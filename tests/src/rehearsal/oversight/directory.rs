@@ -18,11 +18,12 @@ pub struct Member {
 
 /// In the order of their IDs.
 pub fn members(options: &Options) -> Vec<Member> {
-    let listed = Site::all(options.townships).into_iter().enumerate().map(|(number, site)| {
+    let listed = Site::all(options).into_iter().enumerate().map(|(number, site)| {
         let (county, alliances): (_, &[&str]) = match site {
             Site::City => (None, &["影像联盟"]),
             Site::Township(0) => (Some("甲县"), &["影像联盟", "甲县医共体"]),
             Site::County | Site::Township(_) => (Some("甲县"), &["甲县医共体"]),
+            Site::East | Site::EastTownship(_) => (Some("丙县"), &["丙县医共体"]),
             Site::Village | Site::Newcomer => (Some("乙县"), &[]),
         };
         let details =

@@ -13,7 +13,7 @@ use super::driver::{CORE_DOCTOR, Driver, Host, PASSWORD, office, reader};
 use super::journal::Kind;
 use super::questions::{self, Backlog, View};
 use super::truth::{Doctor, Person, Site, Truth};
-use super::{Attempt, calendar, count, fields, in_parallel, list, text};
+use super::{Attempt, budgets, calendar, count, fields, in_parallel, list, text};
 use counts::Counts;
 use directory::{Member, members};
 
@@ -29,7 +29,7 @@ pub fn inspect(driver: &Driver, alliance: &mut Alliance, truth: &mut Truth) -> A
     [Host::Core, Host::City].into_iter().for_each(|host| alliance.tally_often(driver, host));
     driver.journal.note("comparing the hospitals' overviews, once the minute has passed");
     compare(driver, truth, sites.iter().map(View::own));
-    let scopes = [None, Some(Site::County), truth.late_report.map(|exam| exam.site)];
+    let scopes = [None, Some(Site::County), Some(Site::East), truth.late_report.map(|exam| exam.site)];
     questions::settle(driver, &scopes.map(|it| questions::reading_figures(truth, it, true)), Backlog::Registered);
 
     alliance.cause_tally(driver);
@@ -107,7 +107,7 @@ fn enumerate_patients(driver: &Driver, truth: &mut Truth) {
 }
 
 fn report_keys(driver: &Driver, truth: &Truth) -> Attempt {
-    for host in [Host::County, Host::City] {
+    for host in budgets::HOSPITALS {
         let body = driver.retry(|| View::regulator(&format!("site:{host}")).get(driver))?;
         let keys = View::figure(&body, &body["total"], "key_requests");
         let (least, most) = counts::key_requests(truth, &driver.options, host).into_inner();

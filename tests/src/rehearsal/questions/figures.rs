@@ -129,8 +129,8 @@ pub fn reading_figures(truth: &Truth, scope: Scope, is_evening: bool) -> Questio
     let mut sums = Sums::default();
     for study in truth.studies().filter(|study| study.exam.is_hosted()) {
         let (row, is_read) = (study.exam.site.to_string(), study.finding.is_some());
-        if scope.is_none_or(|site| site == study.exam.site || site == Site::County) {
-            sums.add(&row, "requested", scope != Some(Site::County));
+        if scope.is_none_or(|site| site == study.exam.site || Some(site) == study.exam.site.provider()) {
+            sums.add(&row, "requested", scope.is_none_or(|site| site == study.exam.site));
             ["reported", "reported_in_time", "readings"].into_iter().for_each(|column| sums.add(&row, column, is_read));
             sums.add(&row, "fee_fen", FEE_FEN * u64::from(is_read));
             sums.add(&row, "overdue", is_evening && truth.late_report == Some(study.exam));
@@ -148,7 +148,7 @@ pub fn reading_figures(truth: &Truth, scope: Scope, is_evening: bool) -> Questio
     })
 }
 
-/// Right only once the county has sent a tally.
+/// Right only once both counties have sent a tally.
 pub fn critical_tally(truth: &Truth) -> Question {
     let mut sums = Sums::default();
     for study in truth.studies().filter(|study| study.exam.is_hosted()) {
@@ -162,7 +162,8 @@ pub fn critical_tally(truth: &Truth) -> Question {
 /// Its facts are the sums outside the bounds that the driver has observed.
 fn turnaround(sites: &[Site], scope: Scope) -> Question {
     let asked = scope.map_or(Host::Regulator.to_string(), |site| site.to_string());
-    let is_counted = |requester: &Site| scope.is_none_or(|site| site == *requester || site == Site::County);
+    let is_counted =
+        |requester: &Site| scope.is_none_or(|site| site == *requester || Some(site) == requester.provider());
     let requesters = Vec::from_iter(sites.iter().copied().filter(is_counted));
     Question::new(Kind::Figure, format!("turnaround at {asked}"), [], move |driver| {
         let body = driver.user(office(&asked)).get("/consultations/statistics")?;
@@ -185,8 +186,9 @@ fn opened_studies(truth: &Truth) -> BTreeMap<String, BTreeSet<usize>> {
         }
         _ => (order.exam.person, order.exam.site, None),
     });
-    let readings = truth.studies().filter(|it| it.finding.is_some());
-    for (person, requester, opened) in visits.chain(readings.map(|it| (it.exam.person, Site::County, Some(it.exam)))) {
+    let read = truth.studies().filter(|study| study.finding.is_some()).map(|study| study.exam);
+    let readings = read.filter_map(|exam| Some((exam.person, exam.site.provider()?, Some(exam))));
+    for (person, requester, opened) in visits.chain(readings) {
         for exam in truth.history(person).map(|study| study.exam).chain(opened) {
             let studies = flows.entry(format!("{} {requester}", exam.site)).or_default();
             studies.extend((Some(exam) == opened).then_some(exam.number));

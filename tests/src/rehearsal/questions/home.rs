@@ -17,9 +17,13 @@ const POOLED_MAX: usize = 10;
 
 /// For the first day, while the consoles are open.
 pub fn home_pages(truth: &Truth, sites: &[Site], doctors: &[Doctor]) -> Vec<Question> {
-    let townships = Vec::from_iter(sites.iter().copied().filter(|site| matches!(site, Site::Township(_))));
-    let readers = townships.iter().map(|site| readers_home(truth, *site));
-    doctors.iter().map(|it| doctors_home(truth, *it)).chain(readers).chain([workload(truth, &townships)]).collect()
+    let mut questions = Vec::from_iter(doctors.iter().map(|doctor| doctors_home(truth, *doctor)));
+    for provider in Site::PROVIDERS {
+        let townships = Vec::from_iter(sites.iter().copied().filter(|site| site.provider() == Some(provider)));
+        questions.extend(townships.iter().map(|township| readers_home(truth, provider, *township)));
+        questions.push(workload(truth, provider, &townships));
+    }
+    questions
 }
 
 fn true_findings(truth: &Truth, site: Site) -> Vec<String> {
@@ -53,8 +57,8 @@ fn doctors_home(truth: &Truth, doctor: Doctor) -> Question {
     })
 }
 
-fn readers_home(truth: &Truth, township: Site) -> Question {
-    let unread = truth.studies().filter(|study| study.exam.is_hosted() && study.finding.is_none());
+fn readers_home(truth: &Truth, provider: Site, township: Site) -> Question {
+    let unread = truth.hosted_by(provider).filter(|study| study.finding.is_none());
     let (unread, mut expected) = (Vec::from_iter(unread.map(|it| true_case(&it.exam))), true_findings(truth, township));
     expected.push(format!("{} pooled, {} more", unread.len().min(POOLED_MAX), unread.len().saturating_sub(POOLED_MAX)));
     let unread = BTreeSet::from_iter(unread);
@@ -73,19 +77,20 @@ fn load(name: &str, counts: [usize; 3]) -> Option<String> {
 }
 
 /// The department's head presses Refresh.
-fn workload(truth: &Truth, townships: &[Site]) -> Question {
+fn workload(truth: &Truth, provider: Site, townships: &[Site]) -> Question {
     let counts = |cases: Vec<&Study>| {
         let signed = cases.iter().filter(|study| study.finding.is_some()).count();
         [cases.len(), signed, cases.len() - signed]
     };
-    let total = counts(truth.studies().filter(|study| study.exam.is_hosted()).collect());
+    let total = counts(truth.hosted_by(provider).collect());
     let mut expected = vec![load("total", total), load("not taken", [0, 0, total[2]])];
     for site in townships {
         let own = counts(cases_of(truth, *site).collect());
         expected.extend([load(&site.to_string(), own), load(&reader(*site), [0, own[1], 0])]);
     }
-    Question::new(Kind::Figure, "the department's day".into(), expected.into_iter().flatten(), |driver| {
-        let day = driver.user(reader(Site::Township(0))).get("/workload")?;
+    let subject = format!("the department's day at {provider}");
+    Question::new(Kind::Figure, subject, expected.into_iter().flatten(), move |driver| {
+        let day = driver.user(reader(provider.first_township())).get("/workload")?;
         let fact = |row: &Value, unnamed: &str| {
             let (id, counts) =
                 (text(&row["id"]), ["requested", "signed", "waiting"].map(|it| count(&row[it]) as usize));

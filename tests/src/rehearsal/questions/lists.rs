@@ -15,7 +15,7 @@ use crate::rehearsal::{calendar, count, fields, list, text};
 pub fn lists(truth: &Truth, sites: &[Site], doctors: &[Doctor]) -> Vec<Question> {
     let of_site =
         [modality_worklist, requested_cases, quality_list, kept_messages, case_alerts, recognition_alerts, recalls];
-    let mut questions = vec![pool(truth)];
+    let mut questions = Vec::from(Site::PROVIDERS.map(|provider| pool(truth, provider)));
     questions.extend(sites.iter().flat_map(|site| of_site.map(|question| question(truth, *site))));
     let orders = Vec::from_iter(truth.orders());
     for doctor in doctors {
@@ -51,10 +51,12 @@ pub fn modality_worklist(truth: &Truth, site: Site) -> Question {
     })
 }
 
-pub fn pool(truth: &Truth) -> Question {
-    let unread = truth.studies().filter(|study| study.exam.is_hosted() && study.finding.is_none());
-    Question::new(Kind::Worklist, "readers' pool".into(), unread.map(|study| true_case(&study.exam)), |driver| {
-        Ok(driver.user(reader(Site::Township(0))).pages("/consultations?list=pool")?.iter().map(listed_case).collect())
+pub fn pool(truth: &Truth, provider: Site) -> Question {
+    let unread = truth.hosted_by(provider).filter(|study| study.finding.is_none());
+    let expected = unread.map(|study| true_case(&study.exam));
+    Question::new(Kind::Worklist, format!("readers' pool at {provider}"), expected, move |driver| {
+        let cases = driver.user(reader(provider.first_township())).pages("/consultations?list=pool")?;
+        Ok(cases.iter().map(listed_case).collect())
     })
 }
 

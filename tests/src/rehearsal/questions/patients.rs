@@ -38,9 +38,9 @@ fn uids(truth: &Truth, person: Person, is_wanted: impl Fn(&Exam) -> bool) -> BTr
     truth.history(person).filter(|study| is_wanted(&study.exam)).map(|study| study.exam.uid()).collect()
 }
 
-/// Each person's history at both hospitals' nodes. Somebody without a document is known only at the county hospital.
-pub fn histories(truth: &Truth, persons: impl IntoIterator<Item = Person>) -> Vec<Question> {
-    let pairs = persons.into_iter().flat_map(|person| [(person, Site::County), (person, Site::City)]);
+/// Each person's history at each of the sites. Somebody without a document is known only at the county hospital.
+pub fn histories(truth: &Truth, sites: &[Site], persons: impl IntoIterator<Item = Person>) -> Vec<Question> {
+    let pairs = persons.into_iter().flat_map(|person| sites.iter().map(move |site| (person, *site)));
     let pairs = pairs.filter(|(person, site)| !person.is_namesake || *site == Site::County);
     pairs.map(|(person, site)| history(truth, person, Doctor::comparing(site))).collect()
 }
