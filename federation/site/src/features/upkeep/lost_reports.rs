@@ -13,13 +13,17 @@ use tessera_policy::{Identifier, Role};
 use crate::catalogue::{self, StudyRecord};
 use crate::features::consultation::{Case, Cases};
 use crate::features::missing_reports::{MissingReports, signed_at};
+use crate::features::registration::missing_digest;
 use crate::features::validity::{Ground, Viewer};
-use crate::{Caller, Result, lock};
+use crate::store::Restore;
+use crate::{Caller, DAY_MS, Result, lock};
 
 /// Further losses show while the ledger is read and studies are sent again, which is mostly soon after the restore. So
 /// a search is reused for this fraction of the time since the restore, up to the limit.
 const REUSE_DIVISOR: u64 = 60;
 const REUSE_MS_MAX: u64 = 10 * 60_000;
+/// The search ends once recovery has made no progress for this long, and resumes when it does.
+const SETTLING_MS: u64 = DAY_MS;
 /// The older ones follow as these are done.
 const TASKS_MAX: usize = 50;
 
@@ -39,11 +43,22 @@ fn is_reader(caller: &Caller, case: &Case) -> bool {
         || case.assignment_to(caller).is_some_and(|assignment| assignment.has_access)
 }
 
-#[derive(Default)]
+/// All that can bring a further loss to light.
+#[derive(PartialEq)]
+struct Recovery {
+    restore: Restore,
+    missing_studies: blake3::Hash,
+    lost_corrections: Vec<String>,
+    unanswered_sites: usize,
+}
+
 struct Search {
-    /// The time of the latest restore before it.
-    restore: Option<UnixMillis>,
-    at: UnixMillis,
+    recovery: Recovery,
+    /// When the recovery was first seen in that state.
+    progressed_at: UnixMillis,
+    searched_at: UnixMillis,
+    /// When it was last decided whether to search again.
+    checked_at: UnixMillis,
     found: Vec<LostReport>,
 }
 
@@ -51,7 +66,7 @@ struct Search {
 pub struct LostReports {
     missing: MissingReports,
     cases: Arc<Cases>,
-    latest: Mutex<Search>,
+    latest: Mutex<Option<Search>>,
 }
 
 impl LostReports {
@@ -150,18 +165,43 @@ impl LostReports {
         let now = self.cases.writer.clock.now();
         let reuse_ms = (now.0.abs_diff(restore.at.0) / REUSE_DIVISOR).min(REUSE_MS_MAX);
         let mut latest = lock(&self.latest);
-        let mut found = Vec::new();
-        if latest.restore == Some(restore.at) && now.0.abs_diff(latest.at.0) < reuse_ms {
-            for lost in &latest.found {
-                found.extend(self.refreshed(lost)?);
+        let mut progressed_at = restore.at;
+        if let Some(search) = latest.as_mut().filter(|search| search.recovery.restore.at == restore.at) {
+            if now.0.abs_diff(search.checked_at.0) < reuse_ms {
+                return self.reuse(search);
             }
-            latest.found.clone_from(&found);
-        } else {
-            for study in self.missing.search()? {
-                found.push(self.described(study)?);
+            let has_progressed = search.recovery != self.recovery(restore)?;
+            if !has_progressed && search.searched_at.since(search.progressed_at) >= SETTLING_MS {
+                search.checked_at = now;
+                return self.reuse(search);
             }
-            *latest = Search { restore: Some(restore.at), at: now, found: found.clone() };
+            progressed_at = if has_progressed { now } else { search.progressed_at.min(now) };
         }
+        let recovery = self.recovery(restore)?;
+        let mut found = Vec::new();
+        for study in self.missing.search()? {
+            found.push(self.described(study)?);
+        }
+        *latest = Some(Search { recovery, progressed_at, searched_at: now, checked_at: now, found: found.clone() });
+        Ok(found)
+    }
+
+    /// It costs what the restore has lost.
+    fn recovery(&self, restore: Restore) -> Result<Recovery> {
+        Ok(Recovery {
+            restore,
+            missing_studies: missing_digest(&self.cases.store)?,
+            lost_corrections: self.cases.catalogue.lost_reports()?.into_iter().map(|lost| lost.study).collect(),
+            unanswered_sites: self.cases.messages.unanswered()?.len(),
+        })
+    }
+
+    fn reuse(&self, search: &mut Search) -> Result<Vec<LostReport>> {
+        let mut found = Vec::new();
+        for lost in &search.found {
+            found.extend(self.refreshed(lost)?);
+        }
+        search.found.clone_from(&found);
         Ok(found)
     }
 

@@ -147,6 +147,36 @@ fn a_study_that_is_sent_again_shows_the_loss_of_its_report() {
 }
 
 #[test]
+fn the_search_for_lost_reports_ends_until_a_study_is_sent_again() {
+    const LATER: &str = "1.2.77";
+    let mut alliance = Alliance::with_own_reader();
+    let backup = alliance.backup_of(CLINIC);
+    let send = |alliance: &Alliance| {
+        alliance[CLINIC].store_quiet(scan(LATER, 1, "胸部CT平扫"));
+        alliance.publish(CLINIC);
+        alliance.publish(CLINIC);
+    };
+    send(&alliance);
+    alliance.sign_and_publish(&alliance.begin_reading(LATER));
+    alliance.roll_back(&backup);
+    alliance.executor.advance(crate::DAY_MS);
+    let lists = lost_reports(&alliance[CLINIC]);
+    let studies = BTreeSet::from([LATER.to_owned()]);
+    let reads_of_list = || {
+        alliance.executor.advance(10 * MINUTE_MS);
+        let before = alliance[CLINIC].host.disk.reads();
+        assert!(lists.among_studies(&studies).unwrap().is_empty());
+        alliance[CLINIC].host.disk.reads() - before
+    };
+    let searched = reads_of_list();
+    assert!(reads_of_list() < searched);
+
+    send(&alliance);
+    alliance.executor.advance(10 * MINUTE_MS);
+    assert_eq!(lists.among_studies(&studies).unwrap(), [LATER]);
+}
+
+#[test]
 fn without_the_ledgers_proof_only_a_case_that_is_read_here_is_in_doubt() {
     let mut alliance = Alliance::with_own_reader();
     let hidden = Some(Class { visibility: VisibilityClass::Hidden, ..Class::default() });

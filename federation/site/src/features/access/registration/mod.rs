@@ -33,7 +33,7 @@ pub(crate) use record::{modalities, shown};
 pub use registrar::Registrar;
 pub use registrations::{Registration, Registrations, RejectedStudy, StoredManifest};
 pub use restore::{MissingStudies, RestoreCheck};
-pub(crate) use restore::{last_federation, reopen_all, set_last_federation};
+pub(crate) use restore::{last_federation, missing_digest, reopen_all, set_last_federation};
 #[cfg(test)]
 pub(crate) use worker::FAILURES_MAX;
 

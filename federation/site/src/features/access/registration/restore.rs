@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::ids::HashAlgorithm;
+use tessera_consensus::wire::encode;
 use tessera_consensus::wire::v1::Leaf;
 use tessera_consensus::{FederationId, Hash, Lane, LedgerIndex, LedgerSize, Sequence, Stream, UnixMillis, kernel};
 use tessera_federation::history::FoundStudy;
@@ -77,6 +78,11 @@ impl MissingStudies {
         let count = missing.len();
         Ok(times().min().zip(times().max()).map(|(first, last)| Self { count, is_capped: false, first, last }))
     }
+}
+
+/// Changes when a registration is found to be missing, and when its study is sent again.
+pub(crate) fn missing_digest(store: &Store) -> Result<blake3::Hash> {
+    Ok(blake3::hash(&encode(&MISSING_REGISTRATIONS.all(store)?)))
 }
 
 #[derive(Default)]
