@@ -17,7 +17,7 @@ use crate::features::deidentified::wire::COPY_CLOSED;
 use crate::features::follow_ups::{ADVISED, FollowUps};
 use crate::features::indicators::LocalCounts;
 use crate::features::leases::{Leases, LookReports};
-use crate::features::messages::{Inbox, Messages};
+use crate::features::messages::{Inbox, Messages, NODE_RESTORED};
 use crate::features::orders::Orders;
 use crate::features::peer_review::{PeerReview, REPORT_SCORE, ScoreInbox};
 use crate::features::recalls::{RecallNotices, Recalls};
@@ -213,6 +213,7 @@ impl ExchangeServices {
                 (REFERRAL_SCREENING, referrals.clone()),
                 (Topic::RECALL, recall_notices.clone()),
                 (Topic::RESTORED, reconciliation.clone()),
+                (NODE_RESTORED, reconciliation.clone()),
                 (Topic::RETURNED, reconciliation),
                 (QUALITY_REPORT, committee.clone()),
             ],

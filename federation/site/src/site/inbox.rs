@@ -1,10 +1,11 @@
 //! Receives messages, and passes each to its topic's service once.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use futures::TryFutureExt;
 use serde_bytes::ByteBuf;
-use tessera_consensus::kernel;
+use tessera_consensus::kernel::{self, NodeRecord};
 use tessera_consensus::wire::v1::Role;
 use tessera_consensus::{NodeId, SiteId};
 use tessera_federation::retrieve::wire::v1::RefusalCode;
@@ -14,8 +15,9 @@ use tessera_storage::engine::Batch;
 
 use crate::features::former::is_namesake;
 use crate::features::leases::Leases;
-use crate::features::messages::{MessageHandler, RECEIVED_MESSAGES};
+use crate::features::messages::{MessageHandler, NODE_RESTORED, RECEIVED_MESSAGES};
 use crate::features::reconciliation::Reconciliation;
+use crate::features::reconciliation::wire::NodeRequest;
 use crate::ledger::Ledger;
 use crate::store::Store;
 use crate::{Result, SiteConfig, lock};
@@ -93,9 +95,29 @@ impl Inbox {
         Ok(self.config.is_own(site) && self.ledger.moved_away(site)?.is_none())
     }
 
+    /// Whether each pair of sites in a restored node's request could exchange a message by itself.
+    fn admits_all_pairs(&self, sender: &NodeRecord, message: &Message) -> Result<bool> {
+        let Ok(request) = NodeRequest::from_bytes(&message.body) else { return Ok(false) };
+        for restored in BTreeSet::from_iter(request.pairs.iter().map(|(restored, _)| restored)) {
+            if !sender.represents(restored) || is_namesake(&self.store, &self.ledger, restored)? {
+                return Ok(false);
+            }
+        }
+        for asked in BTreeSet::from_iter(request.pairs.iter().map(|(_, asked)| asked)) {
+            if !self.is_here(asked)? || self.store.is_moving(&self.ledger, asked)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     fn apply(&self, from: NodeId, message: &Message) -> Result<Option<RefusalCode>> {
         let sender = kernel::node(self.ledger.state(), &from)?.filter(|it| it.is_active() && it.role != Role::Observer);
         let Some(sender) = sender else { return Ok(Some(RefusalCode::NOT_A_MEMBER)) };
+        // The sender then asks for each pair, so that one site holds up no other.
+        if message.topic == NODE_RESTORED && !self.admits_all_pairs(&sender, message)? {
+            return Ok(Some(RefusalCode::MALFORMED));
+        }
         if !sender.represents(&message.from) || !self.is_here(&message.to)? {
             return Ok(Some(RefusalCode::WRONG_PARTY));
         }
@@ -114,6 +136,7 @@ impl Inbox {
             return Ok(None);
         }
         RECEIVED_MESSAGES.put(&self.store, &mut batch, &key, &());
+        self.reconciliation.note_received(&mut batch, message)?;
         Ok((!handler.receive(message, batch)?).then_some(RefusalCode::DENIED))
     }
 }

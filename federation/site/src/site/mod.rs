@@ -74,6 +74,7 @@ use crate::features::pinned_evidence::wire::EVIDENCE;
 use crate::features::recalls::Recalls;
 use crate::features::recognition::Alerts;
 use crate::features::reconciliation::Reconciliation;
+use crate::features::reconciliation::wire::POINT;
 use crate::features::register::Register;
 use crate::features::registration::{Registrar, Registrations};
 use crate::features::reports::Reports;
@@ -465,6 +466,10 @@ impl Site {
             SiteRequest::Deliver(question) if question.topic == CODE_CHECK => {
                 let answer = async { answer_code_check(&self.consent.codes, &question) };
                 self.exchange.inbox.answer(from, &question, answer).await
+            }
+            SiteRequest::Deliver(question) if question.topic == POINT => {
+                let inbox = &self.exchange.inbox;
+                inbox.answer(from, &question, async { inbox.reconciliation.take_point(from, &question) }).await
             }
             SiteRequest::Deliver(it) if it.topic == CONTACTS => self.base.completeness.liveness.answer(),
             SiteRequest::Deliver(message) => {

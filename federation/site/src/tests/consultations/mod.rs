@@ -31,6 +31,7 @@ mod priors;
 mod quality;
 mod reading_room;
 mod reception;
+mod reconciliation;
 pub(super) mod referrals;
 mod report_data;
 mod reports;

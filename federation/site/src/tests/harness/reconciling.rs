@@ -31,14 +31,19 @@ impl World {
 
     /// Sends a message that no service has made.
     pub fn forge(&self, from: usize, to: usize, body: &Body) -> SiteReply {
+        self.forge_on(Topic::RETURNED, from, to, body)
+    }
+
+    pub fn forge_on(&self, topic: Topic, from: usize, to: usize, body: &impl Format) -> SiteReply {
         let id = MessageId::from_bytes(self[from].base.ports.runtime.random());
-        let message = Message {
-            id,
-            from: self[from].site_id(),
-            to: self[to].site_id(),
-            topic: Topic::RETURNED,
-            body: body.to_bytes(),
-        };
+        let message = Message { id, from: self[from].site_id(), to: self[to].site_id(), topic, body: body.to_bytes() };
         ready(self[to].answer(self[from].id(), SiteRequest::Deliver(message)))
+    }
+
+    /// Each node tells the others its point.
+    pub fn tell_points(&self) {
+        for node in [A, B, C, CLINIC] {
+            ok(self[node].exchange.inbox.reconciliation.tell_points());
+        }
     }
 }

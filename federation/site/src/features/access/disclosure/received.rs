@@ -14,6 +14,7 @@ use crate::Result;
 use crate::catalogue::copies::CopyId;
 use crate::catalogue::{Description, StudyRecord};
 use crate::features::audit::DISCLOSURES;
+use crate::features::messages::note_exchange;
 use crate::features::provenance::{Cause, Recall};
 use crate::features::validity::Validity;
 use crate::store::moving::moves;
@@ -105,7 +106,11 @@ impl Received {
             [&it.patient_id, &it.patient_name, &it.study_date].map(|it| offered_text(it));
         let examination = offered_text(format!("{} {}", it.modality, it.study_description).trim());
         let received = Self { id, request, patient_id, patient_name, study_date, examination };
-        RECEIVED_DISCLOSURES.write(&validity.store, &id, &received).map(drop)
+        let parties = (received.request.requester_site.clone(), received.request.study.site.clone());
+        let mut batch = Batch::new();
+        RECEIVED_DISCLOSURES.put(&validity.store, &mut batch, &id, &received);
+        note_exchange(&validity.store, &mut batch, parties, *id.as_bytes())?;
+        validity.store.submit(batch).map(drop)
     }
 }
 

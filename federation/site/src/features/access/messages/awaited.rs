@@ -10,6 +10,9 @@ use super::Messages;
 use crate::store::tables;
 use crate::{Result, lock};
 
+/// A restored node's request for several pairs of sites. Release 0.4 refuses it as malformed.
+pub(crate) const NODE_RESTORED: Topic = Topic(45);
+
 /// How long a restored node leaves its old records alone while answers are outstanding.
 const HOLD_MS: u64 = 30_000;
 
@@ -25,6 +28,12 @@ pub(crate) struct Awaited {
     pub answered: BTreeSet<Parties>,
     /// The sites that joined after the backup were asked too.
     pub has_asked_all: bool,
+}
+
+impl Awaited {
+    pub fn has_asked_for(&self, own: &SiteId) -> bool {
+        self.open.iter().chain(&self.answered).any(|(asker, _)| asker == own)
+    }
 }
 
 tables! {

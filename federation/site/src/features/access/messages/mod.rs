@@ -6,6 +6,7 @@
 //! that order, and is kept and repeated, because a restored recipient may take it once it has reconciled.
 
 mod awaited;
+mod exchanges;
 mod questions;
 mod receiving;
 mod sending;
@@ -13,7 +14,8 @@ mod undelivered;
 
 use strum::{IntoStaticStr, VariantNames};
 
-pub(crate) use awaited::{AWAITED_SITES, Awaited, Parties};
+pub(crate) use awaited::{AWAITED_SITES, Awaited, NODE_RESTORED, Parties};
+pub(crate) use exchanges::{Exchanged, note_exchange};
 pub use questions::Unanswered;
 pub use receiving::MessageHandler;
 pub(crate) use receiving::RECEIVED_MESSAGES;

@@ -2,19 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use tessera_consensus::wire::encode;
-use tessera_consensus::{SiteId, UnixMillis};
+use tessera_consensus::{NodeId, SiteId, UnixMillis};
 use tessera_federation::MessageId;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{Message, SiteReply, SiteRequest, Topic};
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::MessageError;
+use super::{MessageError, NODE_RESTORED, Parties, note_exchange};
 use crate::clock::Clock;
 use crate::delivery::{Blocks, InTable, Outcome, Place, Policy, Queue};
 use crate::ledger::Ledger;
@@ -76,6 +76,9 @@ moves! {
 /// Sender, recipient and topic.
 type Lane = (SiteId, SiteId, Topic);
 
+/// Adds to a batch what replaces a refused message with this body.
+type Fallback = fn(&Messages, &mut Batch, &[u8]) -> Result<()>;
+
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Queued {
     pub(super) id: MessageId,
@@ -93,6 +96,14 @@ impl Queued {
 
     pub const fn topic(&self) -> Topic {
         self.lane.2
+    }
+
+    pub(crate) const fn id(&self) -> MessageId {
+        self.id
+    }
+
+    pub(crate) fn parties(&self) -> Parties {
+        (self.lane.0.clone(), self.lane.1.clone())
     }
 
     /// Each lane is a destination. Its name starts with the recipient and the topic, so that these can be counted.
@@ -117,6 +128,8 @@ pub struct Messages {
     /// The topics that a site has refused because its release does not know them.
     pub(super) unsupported: Mutex<BTreeSet<(SiteId, Topic)>>,
     attempted: Event,
+    /// For [`NODE_RESTORED`].
+    fallback: OnceLock<Fallback>,
 }
 
 impl Messages {
@@ -124,6 +137,15 @@ impl Messages {
     fn recipients(&self, site: &SiteId) -> Result<Vec<tessera_consensus::kernel::NodeRecord>> {
         let is_namesake = crate::features::former::is_namesake(&self.store, &self.ledger, site)?;
         if is_namesake { Ok(Vec::new()) } else { self.ledger.nodes_of(site) }
+    }
+
+    /// The node that a site's messages go to first.
+    pub(crate) fn first_node(&self, site: &SiteId) -> Result<Option<NodeId>> {
+        Ok(self.recipients(site)?.first().map(|node| node.join.node_id()))
+    }
+
+    pub(crate) fn set_fallback(&self, fallback: Fallback) {
+        self.fallback.get_or_init(|| fallback);
     }
 
     pub(crate) fn open(base: &crate::Base) -> Result<Self> {
@@ -141,6 +163,7 @@ impl Messages {
             failing: Mutex::default(),
             unsupported: Mutex::default(),
             attempted: Event::new(),
+            fallback: OnceLock::new(),
         };
         let last = this.queued()?.iter().chain(&this.rejected()?).map(|it| it.order).max();
         this.next_order.store(last.map_or(0, |last| last + 1), Ordering::Relaxed);
@@ -195,9 +218,16 @@ impl Messages {
         self.attempted.listen()
     }
 
-    /// Queues the recalls that a restored site was sent. They keep their IDs, so it applies only those that it lost.
-    pub(crate) fn repeat_recalls(&self, (from, to): &super::Parties) -> Result<()> {
-        let mut delivered = DELIVERED_RECALLS.select(&self.store, |it| it.lane.0 == *from && it.lane.1 == *to)?;
+    pub(crate) fn delivered_recall(&self, id: &MessageId) -> Result<Option<Queued>> {
+        DELIVERED_RECALLS.get(&self.store, id)
+    }
+
+    pub(crate) fn delivered_recalls(&self) -> impl Iterator<Item = Result<Queued>> {
+        DELIVERED_RECALLS.scan(&self.store)
+    }
+
+    /// Queues recalls that a restored site was sent. They keep their IDs, so it applies only those that it lost.
+    pub(crate) fn repeat_recalls(&self, mut delivered: Vec<Queued>) -> Result<()> {
         delivered.sort_by_key(|it| (it.since, it.order));
         let mut batch = Batch::new();
         for it in delivered {
@@ -279,8 +309,18 @@ impl Messages {
         match reply {
             Some(SiteReply::Delivered) if topic == Topic::RECALL => {
                 DELIVERED_RECALLS.put(&self.store, &mut batch, &queued.id, queued);
+                note_exchange(&self.store, &mut batch, queued.parties(), *queued.id.as_bytes())?;
             }
-            Some(SiteReply::Delivered) => MESSAGE_BODIES.delete(&self.store, &mut batch, &queued.id),
+            Some(SiteReply::Delivered) => {
+                MESSAGE_BODIES.delete(&self.store, &mut batch, &queued.id);
+                note_exchange(&self.store, &mut batch, queued.parties(), queued.about)?;
+            }
+            Some(SiteReply::Refused { code: RefusalCode::MALFORMED, .. }) if topic == NODE_RESTORED => {
+                if let Some((fallback, body)) = self.fallback.get().zip(MESSAGE_BODIES.get(&self.store, &queued.id)?) {
+                    fallback(self, &mut batch, &body)?;
+                }
+                MESSAGE_BODIES.delete(&self.store, &mut batch, &queued.id);
+            }
             _ if is_rejected => {
                 return Ok(Outcome::failed(Blocks::Nothing, crate::message!("the site {to} has rejected a message")));
             }

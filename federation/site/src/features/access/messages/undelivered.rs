@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strum::IntoStaticStr;
 use tessera_federation::wire::v2::Topic;
 
-use super::{Messages, Queued};
+use super::{Messages, NODE_RESTORED, Queued};
 use crate::delivery::Outcome;
 use crate::text::Message;
 use crate::{DAY_MS, Result, lock, message};
@@ -48,7 +48,7 @@ impl Messages {
         let rejected =
             |message| Undelivered { raises_alert: self.is_recent(&message), message, failure: Failure::Rejected };
         let mut all = Vec::from_iter(self.rejected()?.into_iter().map(rejected));
-        for message in self.queued()?.into_iter().filter(|it| it.topic() != Topic::RESTORED) {
+        for message in self.queued()?.into_iter().filter(|it| !matches!(it.topic(), Topic::RESTORED | NODE_RESTORED)) {
             let to = message.recipient();
             let (failure, raises_alert) = match self.failing_for_ms(to) {
                 Some(_) if message.topic() != Topic::RECALL && self.ledger.has_departed(to)? => {

@@ -6,7 +6,6 @@
 
 use tessera_consensus::UnixMillis;
 use tessera_federation::DisclosureId;
-use tessera_federation::retrieve::wire::v1::RetrievalRequest;
 use tessera_federation::wire::v2::Topic;
 use tessera_policy::Purpose;
 use tessera_storage::engine::Batch;
@@ -41,13 +40,6 @@ impl Disclosed {
 }
 
 impl Recalls {
-    /// What the other site has disclosed to this one, and when.
-    pub(crate) fn shared(&self, (own, other): &Parties) -> Result<Vec<(UnixMillis, DisclosureId)>> {
-        let is_shared = |it: &RetrievalRequest| it.requester_site == *own && it.study.site == *other;
-        let shared = |it: Received| is_shared(&it.request).then_some((it.request.created, it.id));
-        RECEIVED_DISCLOSURES.scan(&self.holder.store).filter_map(|found| found.map(shared).transpose()).collect()
-    }
-
     pub(crate) fn prune_received(&self, before: UnixMillis) -> Result<()> {
         let store = &self.holder.store;
         let all = RECEIVED_DISCLOSURES.ordered(store, &OLDEST_RECEIVED, vec![Vec::new()], None)?;

@@ -56,6 +56,7 @@ pub(crate) use figures::tally::{DueFindings, Findings, Series, Tally, open_tally
 pub use figures::{Counts, Figures, Group, late_cases};
 pub(crate) use images::CaseImages;
 pub use log::backlog::{Backlog, Filing, Notice, NoticeKind};
+pub(crate) use log::book::Record as CaseRecord;
 pub use log::book::{Case, CaseBook};
 pub use log::diagnosis::{DiagnosisStep, DiagnosisVerdict, Judgement};
 pub(crate) use log::handover::consulting_pairs;
@@ -98,7 +99,7 @@ pub use worklists::waiting::WaitingCases;
 pub use worklists::workload::{DayLoad, OverdueCase, Workload};
 pub use worklists::{Alert, CasePage, List};
 #[cfg(test)]
-pub(crate) use {figures::tally::INHERITED_FINDINGS, log::book::Record as CaseRecord, log::handover::MOVING_CASES};
+pub(crate) use {figures::tally::INHERITED_FINDINGS, log::handover::MOVING_CASES};
 
 const MINUTE_MS: u64 = 60_000;
 

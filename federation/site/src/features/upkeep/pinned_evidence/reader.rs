@@ -19,6 +19,7 @@ use crate::features::consultation::pins::{
     BY_DUE, ENTRUSTED_EVIDENCE, EVIDENCE_MANIFESTS, Entrusted, Lane, Reading, SignedPin, Stage, Trouble,
 };
 use crate::features::consultation::wire::{Annotation, Entry, Event};
+use crate::features::messages::note_exchange;
 use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, retry_on_error};
 use crate::{DAY_MS, Result, SiteError};
 
@@ -147,6 +148,11 @@ impl PinnedEvidence {
         let (store, copy) = (&self.cases.store, old.reading.copy());
         if ENTRUSTED_EVIDENCE.get(store, &copy)?.as_ref() == Some(old) {
             ENTRUSTED_EVIDENCE.put(store, &mut batch, &copy, new);
+            // A holder that a restore takes back before this must be asked for the pin again.
+            if new.stage != old.stage || new.pin != old.pin {
+                let parties = (new.reading.reader.clone(), new.reading.version.holder.clone());
+                note_exchange(store, &mut batch, parties, *new.reading.case.as_bytes())?;
+            }
             store.submit(batch)?;
         }
         Ok(())

@@ -1,63 +1,109 @@
-//! Sends a restored site all that it shares with this one, a little at a time, so that new messages are not held up.
+//! Sends a restored site what it may have lost, a little at a time, so that new messages are not held up.
 
-use tessera_federation::{AssignmentId, ConsultationId, DisclosureId};
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
 use tessera_storage::engine::Batch;
 
-use super::wire::Body;
-use super::{OWED_ANSWERS, Reconciliation};
+use super::selection::Item;
+use super::wire::{Body, PAIRS_MAX, Point};
+use super::{Reconciliation, put};
 use crate::features::consultation::message_parts;
 use crate::features::messages::Parties;
 use crate::retry::Round;
+use crate::store::tables;
 use crate::{Result, lock};
 
 /// An answer adds nothing while this many messages wait for its site.
 const WAITING_MAX: usize = 64;
 
-enum Item {
-    Case(ConsultationId),
-    Referral(ConsultationId),
-    Review(AssignmentId),
-    Disclosure(DisclosureId),
+tables! {
+    /// An own site and a restored one: that site's request for what the two share.
+    OWED_ANSWERS: Table<Parties, (Parties, [u8; 16])> {
+        number: Prefix::OwedAnswers, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: When("everything has been sent"),
+    }
+    /// An own site and a restored one: the request of that site's node that includes the two, and its point.
+    JOINT_REQUESTS: Table<Parties, Joint> {
+        number: 929, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: When("everything has been sent"),
+    }
+}
+
+/// What the pairs of one node's request have in common. The order of fields is part of the disk format.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Joint {
+    /// The sites between which the request passed.
+    pub carriers: Parties,
+    pub since: Option<Point>,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Owed {
+    pub request: [u8; 16],
+    /// `None` if the pair has asked by itself.
+    pub joint: Option<Joint>,
 }
 
 /// What is left to send, the most pressing last. After a restart the answer begins again.
 pub(super) struct Answer {
-    request: [u8; 16],
+    owed: Owed,
     left: Vec<Item>,
 }
 
 impl Reconciliation {
-    /// Continues each answer. It may block.
-    pub(crate) fn answer(&self) -> Result<Round> {
-        let (mut answers, mut round) = (lock(&self.answers), Round::Done);
-        for (parties, request) in OWED_ANSWERS.all(&self.store)? {
-            let begun = answers.remove(&parties).filter(|it| it.request == request);
-            let mut left = begun.map_or_else(|| self.begin(&parties), |it| Ok(it.left))?;
-            let waiting = self.messages.waiting_for(&parties.1)?;
-            if left.is_empty() && waiting == 0 {
-                self.finish(&parties, request)?;
-                continue;
-            }
-            for item in (waiting..WAITING_MAX).map_while(|_| left.pop()) {
-                self.send(&parties, &item)?;
-            }
-            answers.insert(parties, Answer { request, left });
-            round = Round::Retry;
-        }
-        Ok(round)
+    /// Stores a request in place of the pair's earlier one. Hold `updating`.
+    pub(super) fn put_owed(&self, batch: &mut Batch, parties: &Parties, owed: &Owed) {
+        OWED_ANSWERS.put(&self.store, batch, parties, &(parties.clone(), owed.request));
+        JOINT_REQUESTS.set(&self.store, batch, parties, owed.joint.as_ref());
     }
 
-    fn begin(&self, parties: &Parties) -> Result<Vec<Item>> {
-        self.messages.repeat_recalls(parties)?;
-        let cases = self.consultations.shared(parties)?.into_iter().map(|(at, id)| (at, Item::Case(id)));
-        let reviews = self.reviews.assignments.all()?.into_iter().filter(|it| it.parties() == (&parties.0, &parties.1));
-        let mut items = Vec::from_iter(cases.chain(reviews.map(|it| (it.terms.assigned, Item::Review(it.terms.id)))));
-        items.extend(self.recalls.shared(parties)?.into_iter().map(|(at, id)| (at, Item::Disclosure(id))));
-        items.extend(
-            self.consultations.writer.shared_referrals(parties)?.into_iter().map(|(at, id)| (at, Item::Referral(id))),
-        );
-        items.sort_by_key(|(at, _)| *at);
-        Ok(items.into_iter().map(|(_, item)| item).collect())
+    /// Hold `updating`.
+    fn owed(&self) -> Result<BTreeMap<Parties, Owed>> {
+        let mut all = BTreeMap::new();
+        for (parties, request) in OWED_ANSWERS.all(&self.store)? {
+            let joint = JOINT_REQUESTS.get(&self.store, &parties)?;
+            all.insert(parties, Owed { request, joint });
+        }
+        Ok(all)
+    }
+
+    /// Continues each answer. It may block.
+    pub(crate) fn answer(&self) -> Result<Round> {
+        let mut answers = lock(&self.answers);
+        self.begin_new(&mut answers)?;
+        let mut busy = BTreeSet::new();
+        for (parties, answer) in answers.iter_mut() {
+            let waiting = self.messages.waiting_for(&parties.1)?;
+            if waiting > 0 || !answer.left.is_empty() {
+                busy.insert(parties.clone());
+            }
+            for _ in waiting..WAITING_MAX {
+                let Some(item) = answer.left.last() else { break };
+                self.send(parties, item)?;
+                answer.left.pop();
+            }
+        }
+        self.finish(&mut answers, &busy)?;
+        Ok(if answers.is_empty() { Round::Done } else { Round::Retry })
+    }
+
+    fn begin_new(&self, answers: &mut BTreeMap<Parties, Answer>) -> Result<()> {
+        let updating = lock(&self.updating);
+        let mut new = self.owed()?;
+        drop(updating);
+        answers.retain(|parties, answer| new.get(parties) == Some(&answer.owed));
+        new.retain(|parties, _| !answers.contains_key(parties));
+        if new.is_empty() {
+            return Ok(());
+        }
+        let since = |owed: &Owed| owed.joint.as_ref().and_then(|joint| joint.since);
+        let mut selected = self.select(new.iter().map(|(parties, owed)| (parties.clone(), since(owed))).collect())?;
+        for (parties, owed) in new {
+            let left = selected.remove(&parties).unwrap_or_default();
+            answers.insert(parties, Answer { owed, left });
+        }
+        Ok(())
     }
 
     fn send(&self, parties: &Parties, item: &Item) -> Result<()> {
@@ -90,16 +136,55 @@ impl Reconciliation {
             }
             Item::Disclosure(id) => bodies.extend(self.recalls.received(id)?.map(|it| Body::Disclosure(it.into()))),
         }
-        bodies.iter().try_for_each(|body| self.put(&mut batch, parties, body))?;
+        bodies.iter().try_for_each(|body| put(&self.messages, &mut batch, parties, body))?;
         self.messages.submit(batch).map(drop)
     }
 
-    fn finish(&self, parties: &Parties, request: [u8; 16]) -> Result<()> {
-        let (_updating, mut batch) = (lock(&self.updating), Batch::new());
-        // The site may have been restored again meanwhile.
-        if OWED_ANSWERS.get(&self.store, parties)? == Some((parties.clone(), request)) {
-            OWED_ANSWERS.delete(&self.store, &mut batch, parties);
-            self.put(&mut batch, parties, &Body::Done(request))?;
+    /// Ends the answers whose pairs are not `busy`. The pairs of a node's request end together, with one message.
+    fn finish(&self, answers: &mut BTreeMap<Parties, Answer>, busy: &BTreeSet<Parties>) -> Result<()> {
+        let mut by_request = BTreeMap::<Owed, Vec<Parties>>::new();
+        for (parties, answer) in answers.iter() {
+            by_request.entry(answer.owed.clone()).or_default().push(parties.clone());
+        }
+        for (owed, mut pairs) in by_request {
+            if owed.joint.is_some() && pairs.iter().any(|parties| busy.contains(parties)) {
+                continue;
+            }
+            pairs.retain(|parties| !busy.contains(parties));
+            self.put_done(&owed, &pairs)?;
+            for parties in &pairs {
+                answers.remove(parties);
+            }
+        }
+        Ok(())
+    }
+
+    fn put_done(&self, owed: &Owed, pairs: &[Parties]) -> Result<()> {
+        let _updating = lock(&self.updating);
+        let mut batch = Batch::new();
+        let mut done = Vec::new();
+        for parties in pairs {
+            // The site may have been restored again meanwhile.
+            if OWED_ANSWERS.get(&self.store, parties)?.is_some_and(|(_, request)| request == owed.request)
+                && JOINT_REQUESTS.get(&self.store, parties)? == owed.joint
+            {
+                OWED_ANSWERS.delete(&self.store, &mut batch, parties);
+                JOINT_REQUESTS.delete(&self.store, &mut batch, parties);
+                done.push(parties.clone());
+            }
+        }
+        if done.is_empty() {
+            return Ok(());
+        }
+        if owed.joint.is_some() {
+            for part in done.chunks(PAIRS_MAX) {
+                let body = Body::AllDone { request: owed.request, pairs: part.to_vec() };
+                put(&self.messages, &mut batch, &part[0], &body)?;
+            }
+        } else {
+            for parties in &done {
+                put(&self.messages, &mut batch, parties, &Body::Done(owed.request))?;
+            }
         }
         self.messages.submit(batch).map(drop)
     }

@@ -1,10 +1,14 @@
 //! Reconciliation: a restored site gets back what other sites still have.
 //!
-//! It asks every hospital, since it cannot know with whom it has worked. Each sends all cases, peer reviews, recalls and
-//! disclosures that the two share, and then says that it is done. Returned records are accepted only until then. Each
-//! service verifies and merges its own, and doing so twice changes nothing.
+//! It asks every node, since it cannot know with whom it has worked. Each sends the cases, referrals, peer reviews,
+//! recalls and disclosures that their sites have exchanged since the request's point, or else all that they
+//! share, and then says that it is done. Returned records are accepted only until then. Each service verifies and
+//! merges its own, and doing so twice changes nothing.
 
 mod answering;
+mod asking;
+mod points;
+mod selection;
 pub(crate) mod wire;
 
 use std::collections::BTreeMap;
@@ -13,32 +17,26 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::future;
-use tessera_consensus::UnixMillis;
-use tessera_consensus::kernel::{self, Standing};
-use tessera_consensus::wire::v1::Role;
+use tessera_consensus::{NodeId, UnixMillis};
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v2::{Message, Topic};
+use tessera_federation::wire::v2::{Message, ReviewMessage, Topic};
 use tessera_storage::engine::Batch;
 
-use self::wire::Body;
+use self::answering::{Joint, Owed};
+use self::wire::{Body, Cause, NodeRequest, Point};
 use crate::clock::Clock;
 use crate::features::consultation::CaseExchange;
-use crate::features::messages::{AWAITED_SITES, Awaited, MessageHandler, Messages, Parties};
-use crate::features::peer_review::PeerReview;
+use crate::features::consultation::referrals::screened_referral;
+use crate::features::consultation::referrals::wire::{REFERRAL, REFERRAL_SCREENING, Referral};
+use crate::features::consultation::wire::CaseMessage;
+use crate::features::messages::{MessageHandler, Messages, NODE_RESTORED, Parties, note_exchange};
+use crate::features::peer_review::{PeerReview, REPORT_SCORE, ReportScore};
 use crate::features::recalls::{Recalls, WATCHED_MS};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Round, Trigger, retry_on_error};
-use crate::store::{Store, tables};
+use crate::store::Store;
 use crate::{Base, DAY_MS, Result, SiteConfig, lock};
-
-tables! {
-    /// An own site and a restored one: that site's request for all that the two share.
-    OWED_ANSWERS: Table<Parties, (Parties, [u8; 16])> {
-        number: Prefix::OwedAnswers, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
-        owner: Node, restore: Backup, correction: Impersonal, deletion: When("everything has been sent"),
-    }
-}
 
 pub struct Reconciliation {
     consultations: Arc<CaseExchange>,
@@ -54,6 +52,8 @@ pub struct Reconciliation {
     updating: Mutex<()>,
     answers: Mutex<BTreeMap<Parties, answering::Answer>>,
     asked: Trigger,
+    /// The last point that each node was told since the start.
+    told: Mutex<BTreeMap<NodeId, Point>>,
 }
 
 impl Reconciliation {
@@ -63,6 +63,7 @@ impl Reconciliation {
         reviews: &Arc<PeerReview>,
         recalls: &Arc<Recalls>,
     ) -> Arc<Self> {
+        recalls.messages.set_fallback(asking::ask_each_pair);
         Arc::new(Self {
             consultations: consultations.clone(),
             reviews: reviews.clone(),
@@ -76,11 +77,14 @@ impl Reconciliation {
             updating: Mutex::default(),
             answers: Mutex::default(),
             asked: Trigger::default(),
+            told: Mutex::default(),
         })
     }
 
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
-        future::try_join3(self.run_asking(), self.run_answering(), self.run_pruning()).await.map(drop)
+        future::try_join4(self.run_asking(), self.run_answering(), self.run_telling(), self.run_pruning())
+            .await
+            .map(drop)
     }
 
     async fn run_asking(&self) -> Result<()> {
@@ -112,75 +116,78 @@ impl Reconciliation {
     async fn run_pruning(self: &Arc<Self>) -> Result<()> {
         loop {
             let (before, this) = (UnixMillis(self.clock.lower_bound().0.saturating_sub(WATCHED_MS)), self.clone());
-            let prune = move || this.messages.prune(before).and(this.recalls.prune_received(before));
+            let prune = move || {
+                this.messages.prune(before)?;
+                this.messages.prune_exchanges(before)?;
+                this.recalls.prune_received(before)
+            };
             retry_on_error(self.runtime.offload(prune).await, "the deletion of old messages")?;
             self.runtime.sleep(Duration::from_millis(DAY_MS)).await;
         }
     }
 
-    fn put(&self, batch: &mut Batch, (own, other): &Parties, body: &Body) -> Result<()> {
-        let (topic, about) = match body {
-            Body::Request(id) | Body::Repeated(id) => (Topic::RESTORED, id),
-            Body::Done(id) => (Topic::RETURNED, id),
-            Body::Log { case, .. } => (Topic::RETURNED, case.as_bytes()),
-            Body::Review(it) => (Topic::RETURNED, it.terms.id.as_bytes()),
-            Body::Score(it) => (Topic::RETURNED, it.assignment.as_bytes()),
-            Body::Disclosure(it) => (Topic::RETURNED, it.id.as_bytes()),
-        };
-        self.messages.put(batch, (own.clone(), other.clone(), topic), *about, body)
+    /// Adds to the batch of a received message that its sender has made it, so that it is returned after a restore.
+    pub(crate) fn note_received(&self, batch: &mut Batch, message: &Message) -> Result<()> {
+        let Some(about) = subject_of(message) else { return Ok(()) };
+        note_exchange(&self.store, batch, (message.to.clone(), message.from.clone()), about)
     }
 
-    /// After a restore, asks the hospitals that have not been asked. It does not wait for the core.
-    pub(crate) fn ask(&self) -> Result<()> {
-        let (_updating, mut batch) = (lock(&self.updating), Batch::new());
-        let Some(restore) = self.store.restored() else { return Ok(()) };
-        let new = || Awaited { restore: restore.at, request: self.runtime.random(), ..Awaited::default() };
-        let mut awaited = self.messages.awaited()?.unwrap_or_else(new);
-        let (is_caught_up, mut askers) = (self.ledger.progress().caught_up, self.config.site_ids());
-        if awaited.has_asked_all {
-            // The restored configuration may have lacked a site that is back now.
-            let admitted = self.ledger.present_sites_of(&self.ledger.node())?;
-            askers.retain(|own| admitted.iter().any(|it| it.id == *own));
-            askers.retain(|own| awaited.open.iter().chain(&awaited.answered).all(|it| it.0 != *own));
-            if askers.is_empty() || !is_caught_up {
-                return Ok(());
-            }
+    fn take_request(&self, mut batch: Batch, cause: Cause, pairs: Vec<Parties>, owed: &Owed) -> Result<()> {
+        for parties in &pairs {
+            self.put_owed(&mut batch, parties, owed);
         }
-        awaited.has_asked_all = is_caught_up;
-        let mut nodes = kernel::nodes(self.ledger.state())?;
-        nodes.retain(|it| it.standing != Standing::Removed && it.role != Role::Observer);
-        nodes.retain(|it| it.join.node_id() != self.ledger.node());
-        for other in nodes.iter().flat_map(|it| it.sites()).filter(|it| !self.config.is_own(&it.id)) {
-            for parties in askers.iter().map(|own| (own.clone(), other.id.clone())) {
-                if !awaited.answered.contains(&parties) && awaited.open.insert(parties.clone()) {
-                    self.put(&mut batch, &parties, &Body::Request(awaited.request))?;
-                }
-            }
+        if cause == Cause::Restored {
+            self.ask_again(&mut batch, pairs)?;
         }
-        AWAITED_SITES.put(&self.store, &mut batch, &(), &awaited);
-        self.messages.submit(batch).map(drop)
+        self.messages.submit(batch)?;
+        self.asked.fire();
+        Ok(())
     }
 }
 
+fn put(messages: &Messages, batch: &mut Batch, (own, other): &Parties, body: &Body) -> Result<()> {
+    let topic = if matches!(body, Body::Request(_) | Body::Repeated(_)) { Topic::RESTORED } else { Topic::RETURNED };
+    messages.put(batch, (own.clone(), other.clone(), topic), body.about(), body)
+}
+
+/// Another node's pairs, with this node's site first.
+fn reversed(pairs: Vec<Parties>) -> Vec<Parties> {
+    pairs.into_iter().map(|(other, own)| (own, other)).collect()
+}
+
+/// The ID of the record that a message changes, if reconciliation returns such records.
+fn subject_of(message: &Message) -> Option<[u8; 16]> {
+    let bytes = &message.body;
+    Some(match message.topic {
+        Topic::CONSULTATION | Topic::ATTACHMENT => *CaseMessage::from_bytes(bytes).ok()?.case.as_bytes(),
+        REFERRAL => *Referral::from_bytes(bytes).ok()?.id().as_bytes(),
+        REFERRAL_SCREENING => *screened_referral(bytes)?.as_bytes(),
+        Topic::PEER_REVIEW => *ReviewMessage::from_bytes(bytes).ok()?.assignment().as_bytes(),
+        REPORT_SCORE => *ReportScore::from_bytes(bytes).ok()?.assignment.as_bytes(),
+        Topic::RETURNED => Body::from_bytes(bytes).ok()?.about(),
+        _ => return None,
+    })
+}
+
 impl MessageHandler for Reconciliation {
-    fn receive(&self, message: &Message, mut batch: Batch) -> Result<bool> {
+    fn receive(&self, message: &Message, batch: Batch) -> Result<bool> {
+        let _updating = lock(&self.updating);
+        let parties = (message.to.clone(), message.from.clone());
+        if message.topic == NODE_RESTORED {
+            let Ok(request) = NodeRequest::from_bytes(&message.body) else { return Ok(false) };
+            let owed = Owed { request: request.id, joint: Some(Joint { carriers: parties, since: request.since }) };
+            return self.take_request(batch, request.cause, reversed(request.pairs), &owed).map(|()| true);
+        }
         let Ok(body) = Body::from_bytes(&message.body) else { return Ok(false) };
-        let (_updating, parties) = (lock(&self.updating), (message.to.clone(), message.from.clone()));
-        let is_restored = matches!(body, Body::Request(_));
         match (body, self.messages.awaited()?.filter(|it| it.open.contains(&parties))) {
-            (Body::Request(id) | Body::Repeated(id), awaited) => {
-                if let Some(awaited) = awaited.filter(|_| is_restored) {
-                    self.put(&mut batch, &parties, &Body::Repeated(awaited.request))?;
-                }
-                OWED_ANSWERS.put(&self.store, &mut batch, &parties, &(parties.clone(), id));
-                self.messages.submit(batch)?;
-                self.asked.fire();
+            (Body::Request(request), _) => {
+                self.take_request(batch, Cause::Restored, vec![parties], &Owed { request, joint: None })?;
             }
-            (Body::Done(id), Some(mut awaited)) if id == awaited.request => {
-                awaited.answered.extend(awaited.open.take(&parties));
-                AWAITED_SITES.put(&self.store, &mut batch, &(), &awaited);
-                self.store.submit(batch)?;
+            (Body::Repeated(request), _) => {
+                self.take_request(batch, Cause::Repeated, vec![parties], &Owed { request, joint: None })?;
             }
+            (Body::Done(request), Some(_)) => self.take_done(batch, &message.from, request, vec![parties])?,
+            (Body::AllDone { request, pairs }, _) => self.take_done(batch, &message.from, request, reversed(pairs))?,
             (Body::Log { case, from, entries, is_last }, Some(_)) => {
                 return self.consultations.take_returned(batch, &parties, (case, from), entries, is_last);
             }

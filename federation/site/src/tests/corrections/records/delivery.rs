@@ -9,7 +9,8 @@ use super::super::results::{connect, deliver, sign};
 use super::{PERSON, Probe, Sample, Scene};
 use crate::features::commitments::{Commitment, CommitmentQueue};
 use crate::features::consultation::Step;
-use crate::features::reconciliation::wire::Body;
+use crate::features::messages::{NODE_RESTORED, note_exchange};
+use crate::features::reconciliation::wire::{Body, Cause, NodeRequest};
 use crate::store::NodeValue;
 use crate::tests::consultations::signatures::certify;
 use crate::tests::harness::{A, B, C, EXAMINED, ok};
@@ -55,6 +56,23 @@ fn messages(scene: &mut Scene) -> Vec<Probe> {
     Vec::new()
 }
 
+/// The nodes have told their points. An exchange with hospital B is pruned, another is not, and hospital C asks.
+fn points(scene: &mut Scene) -> Vec<Probe> {
+    scene.tell_points();
+    let store = &scene[A].base.store;
+    let exchange = |about| {
+        let mut batch = Batch::new();
+        note_exchange(store, &mut batch, (scene[A].site_id(), scene[B].site_id()), about).unwrap();
+        store.submit(batch).unwrap();
+    };
+    exchange([3; 16]);
+    scene[A].exchange.messages.prune_exchanges(UnixMillis(u64::MAX)).unwrap();
+    exchange([4; 16]);
+    let pairs = vec![(scene[C].site_id(), scene[A].site_id())];
+    scene.forge_on(NODE_RESTORED, C, A, &NodeRequest { id: [1; 16], cause: Cause::Restored, since: None, pairs });
+    Vec::new()
+}
+
 pub(super) fn samples() -> Vec<Sample> {
     let settle = |scene: &Scene| {
         scene.executor.advance(2_000);
@@ -64,5 +82,6 @@ pub(super) fn samples() -> Vec<Sample> {
         Sample { settle, ..Sample::new("delivery of results", results) },
         Sample { at: B, ..Sample::new("delivery of signatures", signing) },
         Sample::new("delivery of messages", messages),
+        Sample::new("points of reconciliation", points),
     ]
 }

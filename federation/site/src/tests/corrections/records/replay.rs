@@ -8,7 +8,7 @@ use crate::features::disclosure::RECEIVED_DISCLOSURES;
 use crate::tests::harness::{A, B, C, CLINIC, SECOND_MS, ok};
 
 /// The tables that record the restore itself, its confirmation, and the other hospitals' answers. They lose nothing.
-const OF_THE_RESTORE: &str = "LATEST_RESTORE REPLAYED_LOG AWAITED_MARK AWAITED_SITES RECEIVED_MESSAGES \
+const OF_THE_RESTORE: &str = "LATEST_RESTORE REPLAYED_LOG AWAITED_MARK AWAITED_SITES RECEIVED_MESSAGES EXCHANGES \
     AUDIT_DIGEST AUDIT_GAPS AUDIT_INDEX AUDIT_INDEX_PROGRESS LOOKUPS LOOKUP_HEAD";
 
 #[derive(Clone, Copy, PartialEq)]

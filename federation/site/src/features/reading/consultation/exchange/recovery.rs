@@ -6,8 +6,8 @@
 
 use std::collections::BTreeSet;
 
+use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
-use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::ConsultationId;
 use tessera_federation::wire::v2::Message;
 use tessera_storage::engine::Batch;
@@ -18,7 +18,7 @@ use crate::catalogue::{self, LocalPatient};
 use crate::features::consultation::Case;
 use crate::features::consultation::cases::grounds::STUDY_CONSULTATIONS;
 use crate::features::consultation::log::authenticity;
-use crate::features::consultation::log::book::CONSULTATIONS;
+use crate::features::consultation::log::book::{CONSULTATIONS, Record};
 use crate::features::consultation::log::writer::{Change, message_parts};
 use crate::features::consultation::wire::{Annotation, Body, Ending, Entry, Event};
 use crate::features::consultation::{CaseBook, CaseState, ReportStatus};
@@ -87,19 +87,9 @@ impl CaseBook {
 }
 
 impl CaseExchange {
-    /// The cases that two sites share, each with the time of its last entry. Active ones count as the newest.
-    pub(crate) fn shared(&self, (own, other): &Parties) -> Result<Vec<(UnixMillis, ConsultationId)>> {
-        let (active, mut shared) = (BTreeSet::from_iter(self.book.active().iter().map(|it| it.id())), Vec::new());
-        for found in CONSULTATIONS.scan(&self.store) {
-            let it = found?;
-            let Some(Event::Requested(request)) = it.log.first().map(|it| &it.event) else { continue };
-            let (owner, expert) = if it.is_own { (own, other) } else { (other, own) };
-            if request.requester.site == *owner && takes_part(&it.log, expert) {
-                let last = it.entries().last().filter(|_| !active.contains(&it.id));
-                shared.push((last.map_or(UnixMillis(u64::MAX), |it| it.logged), it.id));
-            }
-        }
-        Ok(shared)
+    /// Every stored case, in no meaningful order. It blocks.
+    pub(crate) fn records(&self) -> impl Iterator<Item = Result<Record>> {
+        CONSULTATIONS.scan(&self.store)
     }
 
     /// At the owner: sends a party the log from its beginning.

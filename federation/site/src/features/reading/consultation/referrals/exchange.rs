@@ -1,9 +1,7 @@
 //! Stores referrals, sends them, and merges those that arrive.
 
 use serde::Serialize;
-use tessera_consensus::UnixMillis;
 use tessera_consensus::wire::encode;
-use tessera_federation::ConsultationId;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::Message;
 use tessera_storage::engine::{Batch, Ticket};
@@ -13,7 +11,7 @@ use super::{RECENT_REFERRALS, REFERRALS, Referrals, Side};
 use crate::catalogue::feed::{Change, Follower};
 use crate::features::consultation::CaseWriter;
 use crate::features::deletions::{Item, was_deleted};
-use crate::features::messages::{MessageHandler, Parties};
+use crate::features::messages::MessageHandler;
 use crate::store::wakeups::{Audience, Topic};
 use crate::{Result, lock};
 
@@ -21,15 +19,6 @@ use crate::{Result, lock};
 const MERGED_BYTES_MAX: usize = 200 * 1024;
 
 impl CaseWriter {
-    /// The referrals between two sites, each with the time of its last entry. It blocks.
-    pub(crate) fn shared_referrals(&self, (own, other): &Parties) -> Result<Vec<(UnixMillis, ConsultationId)>> {
-        let mut shared = Vec::new();
-        self.book.for_each_referral(|it| {
-            shared.extend(it.side_of(own).and(it.side_of(other)).map(|_| (it.changed(), it.id())));
-        })?;
-        Ok(shared)
-    }
-
     /// Adds a message for the party at another node, if there is one.
     pub(crate) fn send_referral(&self, batch: &mut Batch, referral: &Referral) -> Result<()> {
         let Some(to) = Side::BOTH.into_iter().find(|it| !self.config.is_own(referral.site(*it))) else { return Ok(()) };

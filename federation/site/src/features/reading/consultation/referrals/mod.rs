@@ -47,7 +47,7 @@ use crate::store::{Cursor, Ordered, Page, Paging, tables};
 use crate::{Caller, Result, message};
 
 pub use lost::Sent;
-pub(crate) use screening::Referred;
+pub(crate) use screening::{Referred, screened_referral};
 pub use state::{Side, State};
 pub use steps::{NewEnclosure, NewReferral, Step};
 

@@ -88,6 +88,11 @@ pub(crate) struct Referred {
     pub is_uncertain: bool,
 }
 
+/// The referral that a screening message is about.
+pub(crate) fn screened_referral(body: &[u8]) -> Option<ConsultationId> {
+    Shared::from_bytes(body).ok().map(|shared| shared.referral)
+}
+
 fn save_of(referral: &Referral, answered: Answered) -> Save {
     Save { answered, author: Author::Clinician, patient: referral.letter().enclosure.patient.id.clone() }
 }

@@ -1,0 +1,229 @@
+//! A restored node asks each other node once, and is sent what the two have exchanged since its point.
+
+use tessera_clinical::consultation::Service;
+use tessera_consensus::UnixMillis;
+use tessera_federation::wire::v2::{SiteReply, Topic};
+
+use super::referrals::letter;
+use super::{Alliance, CHEST, new_case, report};
+use crate::features::consultation::{NewCase, Step, Submission};
+use crate::features::messages::NODE_RESTORED;
+use crate::features::reconciliation::wire::{Body, Cause, NodeRequest};
+use crate::lock;
+use crate::tests::harness::{A, B, Backup, C, CLINIC, World, ok, site_id};
+
+/// A case of the clinic that hospital C reads.
+fn open_case(alliance: &Alliance) -> String {
+    let new = NewCase { specialty: "chest".into(), ..new_case(CHEST, Service::Difficult) };
+    let id = alliance.accepted_by("chest", new);
+    alliance.fetch("chest", &id, CHEST).unwrap();
+    id
+}
+
+fn close_cases(alliance: &Alliance, count: usize) {
+    for _ in 0..count {
+        let id = open_case(alliance);
+        alliance.act("doctor", &id, Step::Cancel { reason: "好转".into() }).unwrap();
+    }
+}
+
+fn sign(alliance: &Alliance, id: &str) {
+    alliance.submit("chest", id, Submission { is_confirmed: true, ..report("未见异常。") }).unwrap();
+}
+
+fn restore(world: &mut World, node: usize, backup: &Backup) {
+    let began = world.now();
+    world.restore_stating(node, backup, Some(began));
+    world.journal(node);
+    world[node].confirm_restrictions();
+    world[node].exchange.inbox.reconciliation.ask().unwrap();
+}
+
+fn queued(world: &World, node: usize, topic: Topic) -> usize {
+    world[node].exchange.messages.queued().unwrap().iter().filter(|message| message.topic() == topic).count()
+}
+
+fn deliver(world: &World, node: usize) {
+    let messages = &world[node].exchange.messages;
+    for message in messages.queued().unwrap() {
+        ok(messages.deliver(&message));
+    }
+}
+
+#[track_caller]
+fn finish(world: &World) {
+    world.reconcile();
+    for node in [A, B, C, CLINIC] {
+        let messages = &world[node].exchange.messages;
+        assert!(messages.undelivered().unwrap().is_empty() && messages.unanswered().unwrap().is_empty());
+    }
+}
+
+#[derive(Debug)]
+struct Cost {
+    messages: usize,
+    reads: usize,
+}
+
+/// Delivers the clinic's requests, and has hospital C queue its answer.
+fn cost_of_answer(world: &World) -> Cost {
+    deliver(world, CLINIC);
+    let before = world[C].host.disk.reads();
+    world[C].exchange.inbox.reconciliation.answer().unwrap();
+    let reads = world[C].host.disk.reads() - before;
+    Cost { messages: queued(world, C, Topic::RETURNED), reads }
+}
+
+#[test]
+fn an_answer_costs_what_was_lost_at_any_age() {
+    let [young, old] = [1, 6].map(|age| {
+        let mut alliance = Alliance::new();
+        alliance.tell_points();
+        close_cases(&alliance, age);
+        let id = open_case(&alliance);
+        alliance.tell_points();
+        let backup = alliance.backup_of(CLINIC);
+        sign(&alliance, &id);
+        restore(&mut alliance.world, CLINIC, &backup);
+        let cost = cost_of_answer(&alliance);
+        finish(&alliance);
+        assert_eq!(alliance.statuses("doctor", &id), ["final"]);
+        cost
+    });
+    assert_eq!([young.messages, old.messages], [1, 1]);
+    assert!(old.reads <= young.reads, "{young:?} {old:?}");
+}
+
+#[test]
+fn a_restored_node_asks_each_node_once_for_all_their_sites() {
+    for restored in [A, B] {
+        let mut world = World::with_sites_at_a(&["hospital-a", "township-1", "township-2"]);
+        let backup = world.backup_of(restored);
+        restore(&mut world, restored, &backup);
+        assert_eq!([NODE_RESTORED, Topic::RESTORED].map(|topic| queued(&world, restored, topic)), [3, 0]);
+        let awaited = world[restored].exchange.messages.unanswered().unwrap();
+        assert_eq!(awaited.len(), if restored == A { 3 } else { 5 });
+        deliver(&world, restored);
+        let asked = if restored == A { B } else { A };
+        world[asked].exchange.inbox.reconciliation.answer().unwrap();
+        assert_eq!(queued(&world, asked, Topic::RETURNED), 1);
+        finish(&world);
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum History {
+    /// The point is older than all cases.
+    OldBackup,
+    NoPoint,
+    Pruned,
+    /// Hospital C is restored to a time before it told the point, and gets the case back.
+    AnswererRestored,
+    /// The node is told a point before it is answered, and is then restored from a backup of that time.
+    RestoredTwice,
+    /// The machine is reset, and takes a point before it notices.
+    Snapshot,
+}
+
+#[test]
+fn a_lost_case_returns_whatever_became_of_the_point() {
+    use History::{AnswererRestored, NoPoint, OldBackup, Pruned, RestoredTwice, Snapshot};
+    for history in [OldBackup, NoPoint, Pruned, AnswererRestored, RestoredTwice, Snapshot] {
+        let mut alliance = Alliance::new();
+        let first_backup_of_c = alliance.backup_of(C);
+        if history != NoPoint {
+            alliance.tell_points();
+        }
+        let mut backup = alliance.backup_of(CLINIC);
+        let image = alliance[CLINIC].host.disk.image();
+        let id = open_case(&alliance);
+        sign(&alliance, &id);
+        match history {
+            OldBackup | NoPoint => alliance.tell_points(),
+            Pruned => alliance[C].exchange.messages.prune_exchanges(UnixMillis(u64::MAX)).unwrap(),
+            AnswererRestored => {
+                restore(&mut alliance.world, C, &first_backup_of_c);
+                finish(&alliance);
+                alliance.tell_points();
+            }
+            RestoredTwice => {
+                restore(&mut alliance.world, CLINIC, &backup);
+                alliance.tell_points();
+                backup.disk = alliance[CLINIC].host.disk.image();
+            }
+            Snapshot => {
+                alliance.commit();
+                let disk = tessera_storage::memory::MemoryEngine::restore(&image).auto_flush(true);
+                alliance.world.restart_with(CLINIC, |host| host.disk = disk);
+                alliance.commit_times(2);
+                alliance.tell_points();
+                ok(alliance[CLINIC].restrictions().note_rollback(alliance.now()));
+            }
+        }
+        if history != Snapshot {
+            restore(&mut alliance.world, CLINIC, &backup);
+        }
+        finish(&alliance);
+        let case = alliance.at(CLINIC).book.get(&id.parse().unwrap()).unwrap();
+        assert!(case.is_some_and(|case| case.state.signed().is_some()), "{history:?}");
+    }
+}
+
+#[test]
+fn a_referral_returns_to_either_side_since_its_point() {
+    for restored in [CLINIC, B] {
+        let mut alliance = Alliance::new();
+        alliance.tell_points();
+        let backup = alliance.backup_of(restored);
+        let id = alliance.refer(letter("hospital-b", &[CHEST])).unwrap();
+        restore(&mut alliance.world, restored, &backup);
+        finish(&alliance);
+        assert!(alliance.at(restored).book.referral(&id.parse().unwrap()).unwrap().is_some());
+    }
+}
+
+#[test]
+fn a_node_of_release_0_4_is_asked_for_each_pair_without_a_warning() {
+    let mut alliance = Alliance::new();
+    let backup = alliance.backup_of(CLINIC);
+    let id = open_case(&alliance);
+    sign(&alliance, &id);
+    restore(&mut alliance.world, CLINIC, &backup);
+    lock(&alliance.network.old_release).insert(alliance[C].id());
+    deliver(&alliance, CLINIC);
+    // That release knows the other topics.
+    lock(&alliance.network.old_release).clear();
+    assert_eq!([NODE_RESTORED, Topic::RESTORED].map(|topic| queued(&alliance, CLINIC, topic)), [0, 1]);
+    let messages = &alliance[CLINIC].exchange.messages;
+    assert!(messages.undelivered().unwrap().is_empty());
+    assert!(messages.unanswered().unwrap().contains(&(alliance[C].site_id(), false)));
+    finish(&alliance);
+    assert_eq!(alliance.statuses("doctor", &id), ["final"]);
+}
+
+#[test]
+fn a_node_of_release_0_4_is_sent_everything() {
+    let alliance = Alliance::new();
+    alliance.tell_points();
+    close_cases(&alliance, 2);
+    alliance.tell_points();
+    assert_eq!(alliance.forge_on(Topic::RESTORED, CLINIC, C, &Body::Request([1; 16])), SiteReply::Delivered);
+    assert!(cost_of_answer(&alliance).messages >= 2, "the log of each case");
+    finish(&alliance);
+}
+
+#[test]
+fn a_node_neither_asks_nor_answers_for_another_nodes_site() {
+    let mut world = World::new();
+    let backup = world.backup_of(CLINIC);
+    for (restored, asked) in [(world[B].site_id(), world[C].site_id()), (world[CLINIC].site_id(), site_id("village"))] {
+        let request = NodeRequest { id: [1; 16], cause: Cause::Restored, since: None, pairs: vec![(restored, asked)] };
+        assert_ne!(world.forge_on(NODE_RESTORED, CLINIC, C, &request), SiteReply::Delivered);
+    }
+    restore(&mut world, CLINIC, &backup);
+    let request = world[CLINIC].exchange.messages.awaited().unwrap().unwrap().request;
+    let pairs = [B, C].map(|node| (world[node].site_id(), world[CLINIC].site_id())).to_vec();
+    world.forge(C, CLINIC, &Body::AllDone { request, pairs });
+    let awaited = world[CLINIC].exchange.messages.unanswered().unwrap();
+    assert_eq!([B, C].map(|node| awaited.contains(&(world[node].site_id(), false))), [true, false]);
+}
