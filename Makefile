@@ -58,7 +58,7 @@ RELEASES ?= 8905e2b 35aa1ad fc1cb8f1 dcb9a69c
 .PHONY: help build release install install-files manual demo check test test-browser test-network test-release soak \
 	check-api compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-slots bench-access bench-gateway \
-	bench-wan bench-console bench-corrections bench-follow-ups bench-research bench-scale test-upgrade package test-package test-portable test-git-install fuzz \
+	bench-wan bench-console bench-corrections bench-follow-ups bench-research bench-scale bench-off-site test-upgrade package test-package test-portable test-git-install fuzz \
 	test-one test-long qualify cargo lint style clippy doc simnet-alone all-targets campaign long-campaign suite fmt deny bootstrap \
 	compilers rocksdb static-checks screenshots bench-cloud bench-keys bench-standby bench-lease bench-film bench-algorithms bench-meeting bench-oversight rehearsal
 
@@ -255,8 +255,10 @@ bench-research: release ## De-identification, compared with gdcmanon; counts of 
 	@tests/bootstrap.sh $@
 	$(RELEASE) bench research
 
-bench-scale: release ## Start, memory and audit searches with 450,000 and 4.5 million studies (ARGS="--studies 450000"); the off-site copy
-	$(RELEASE) bench scale $(ARGS)
+bench-scale: $(if $(filter dev,$(PROFILE)),build,release) ## Routine operations on an aged node of 5 GB and at a tenth (ARGS="--aged 400"; without images: ARGS="--studies 450000")
+	$(PROGRAM) bench scale $(or $(ARGS),--aged 40000)
+
+bench-off-site: release ## The continuous copy's lag, a promotion and restores, with 4 GB of images
 	tests/bench-off-site.sh $(RELEASE) --megabytes 4000
 
 bench-access: release ## Policy decision, a history of 200 studies at 20 sites, and time until a policy is in force

@@ -98,7 +98,7 @@ impl Alone {
 
     async fn spawn(dir: PathBuf, ports: [SocketAddr; 2]) -> anyhow::Result<Self> {
         let mut alone = Self::launch(dir, ports)?;
-        alone.wait().await?;
+        alone.wait(Duration::from_secs(START_SECONDS_MAX)).await?;
         Ok(alone)
     }
 
@@ -110,11 +110,12 @@ impl Alone {
         Ok(Self { dicom: ports[0], http: ports[1], dir, process })
     }
 
-    async fn wait(&mut self) -> anyhow::Result<()> {
+    /// Waits for the first answer.
+    pub async fn wait(&mut self, limit: Duration) -> anyhow::Result<()> {
         let begun = Instant::now();
         while self.status().await.is_err() {
             let ended = self.process.try_wait()?.is_some();
-            if ended || begun.elapsed() > Duration::from_secs(START_SECONDS_MAX) {
+            if ended || begun.elapsed() > limit {
                 bail!("the node did not start; its log:\n{}", std::fs::read_to_string(self.dir.with_extension("log"))?);
             }
             tokio::time::sleep(Duration::from_millis(50)).await;

@@ -10,12 +10,11 @@ use std::time::Instant;
 use anyhow::{Context, ensure};
 use serde_json::json;
 use tessera_api as api;
-use tessera_api::consultation::{
-    CaseAction, CaseChanges, CaseList, Consultation, NewConsultation, ReportSubmission, ReportText, SubmissionOutcome,
-};
+use tessera_api::consultation::{CaseAction, CaseChanges, CaseList, Consultation};
 use tessera_api::membership::MembersDone;
 use tessera_api::status::StatusDone;
 
+use super::aged::cases;
 use super::recognition::{patient_seeds, store};
 use super::{machine, scratch};
 use crate::demo::account::{Account, Session};
@@ -125,14 +124,7 @@ async fn restart(federation: &mut Federation, [doctor, expert]: &[Account; 2]) -
 impl Staff {
     /// Requests a consultation, and waits as the console does until the worklist has it. Returns its ID.
     async fn request(&self, study: &str) -> anyhow::Result<String> {
-        let new = NewConsultation {
-            study: study.into(),
-            service: "hosted".into(),
-            question: "请明确有无肺部结节，并给出随访建议。".into(),
-            history: "咳嗽两周，无发热，无咯血，既往体健。".repeat(4),
-            agreement: "verbal".into(),
-            ..NewConsultation::default()
-        };
+        let new = cases::request(study);
         let mut seen: CaseChanges = self.expert.get("/consultations/changes").await?;
         let (before, case) = (seen.worklist, self.doctor.post::<Consultation>("/consultations", &new).await?);
         ensure!(case.summary.expert.is_some(), "nobody was assigned");
@@ -148,23 +140,13 @@ impl Staff {
 
 /// Takes a case for each study to a signed report that the requester has seen. Returns their IDs.
 async fn close_cases(staff: &Staff, studies: &[String]) -> anyhow::Result<Vec<String>> {
-    let text = ReportText {
-        findings: "两肺纹理清晰，未见实变及结节。气管及主支气管通畅，纵隔未见肿大淋巴结。".repeat(6),
-        impression: "胸部CT平扫未见异常。".into(),
-        advice: "必要时复查。".into(),
-    };
-    let (report, mut ids) = (ReportSubmission { text, reason: String::new(), confirmed: true }, Vec::new());
+    let mut ids = Vec::new();
     for study in studies {
         let id = staff.request(study).await?;
         let path = |part: &str| format!("/consultations/{id}{part}");
         staff.expert.post::<Consultation>(&path("/actions"), &CaseAction::Accept).await?;
         staff.expert.post::<()>(&path("/fetches"), &json!({"study": study})).await?;
-        staff.expert.post::<SubmissionOutcome>(&path("/reports"), &report).await?;
-        until("the report is filed", async || {
-            Ok(staff.doctor.get::<Consultation>(&path("")).await?.reports.pop().and_then(|it| it.filed))
-        })
-        .await?;
-        staff.doctor.post::<Consultation>(&path("/actions"), &CaseAction::Seen).await?;
+        cases::report(&staff.doctor, &staff.expert, &id).await?;
         ids.push(id);
     }
     Ok(ids)

@@ -5,6 +5,7 @@
 //! for a figure. Everything lies in a temporary directory (`TMPDIR`), which should be on the disk that is meant.
 //! Not here: tests. A figure is never an assertion, for machines are noisy.
 
+mod aged;
 mod alone;
 mod arguments;
 mod backup;

@@ -65,7 +65,7 @@ fn configure(dir: &Path, section: &str) -> anyhow::Result<()> {
 }
 
 /// Returns the options with which another machine reads the copy.
-async fn print_sheet(root: &Path) -> anyhow::Result<&'static str> {
+pub(super) async fn print_sheet(root: &Path) -> anyhow::Result<&'static str> {
     tessera(root, "off-site sheet --dir node --out sheet.txt").await?;
     let copy = Config::read(&root.join("node/tessera.toml"))?.off_site.pop();
     let Some(authority) = copy.and_then(|it| it.ca_file) else { return Ok("--sheet sheet.txt") };
@@ -73,13 +73,13 @@ async fn print_sheet(root: &Path) -> anyhow::Result<&'static str> {
     Ok("--sheet sheet.txt --ca-file ca.pem")
 }
 
-async fn copy_of(node: &Alone) -> anyhow::Result<OffSiteStatus> {
+pub(super) async fn copy_of(node: &Alone) -> anyhow::Result<OffSiteStatus> {
     let copy = node.status().await?.off_site.pop().context("--target has no [[off_site]] section")?;
     ensure!(copy.failure.is_none(), "the copy failed: {}", copy.failure.unwrap_or_default());
     Ok(copy)
 }
 
-async fn wait_for(what: &str, mut is_done: impl AsyncFnMut() -> anyhow::Result<bool>) -> anyhow::Result<()> {
+pub(super) async fn wait_for(what: &str, mut is_done: impl AsyncFnMut() -> anyhow::Result<bool>) -> anyhow::Result<()> {
     let began = Instant::now();
     while !is_done().await? {
         ensure!(began.elapsed() < WAIT_MAX, "timed out waiting for {what}");
@@ -88,14 +88,14 @@ async fn wait_for(what: &str, mut is_done: impl AsyncFnMut() -> anyhow::Result<b
     Ok(())
 }
 
-async fn await_copy(node: &Alone) -> anyhow::Result<()> {
+pub(super) async fn await_copy(node: &Alone) -> anyhow::Result<()> {
     let now = Some(now_ms() / 1000);
     let is_current = |copy: OffSiteStatus| copy.unprotected_seconds == 0 && copy.records_copied_at > now;
     wait_for("the copy", async || copy_of(node).await.map(is_current)).await
 }
 
 /// Also waits for the packs and the new base, which would disturb the next figure.
-async fn confirm(node: &Alone, root: &Path, dir: &str) -> anyhow::Result<()> {
+pub(super) async fn confirm(node: &Alone, root: &Path, dir: &str) -> anyhow::Result<()> {
     tessera(root, &format!("restrictions confirm --dir {dir} --reason bench --without-ledger")).await?;
     let command = format!("missing-images --dir {dir}");
     wait_for("the packs", async || Ok(measured::<Value>(root, &command).await?.0["pending_packs"] == 0)).await?;
@@ -154,11 +154,7 @@ async fn restore(node: Alone, root: &Path, options: &str, study: &str, bytes: u6
 async fn promote(node: Alone, root: &Path, sheet: &str, study: &str) -> anyhow::Result<Alone> {
     tessera(root, &format!("standby init --dir standby {sheet}")).await?;
     let standby = Alone::launch(root.join("standby"), [node.dicom, node.http])?;
-    wait_for("the standby", async || {
-        let (all, _) = measured::<Standbys>(root, "standby status --dir node").await?;
-        Ok(all.standbys.iter().any(|it| it.records_behind_seconds.is_some() && it.images_behind_seconds.is_some()))
-    })
-    .await?;
+    await_standby(root).await?;
     node.stop().await?;
     fs::remove_dir_all(root.join("node"))?;
     let began = Instant::now();
@@ -166,6 +162,15 @@ async fn promote(node: Alone, root: &Path, sheet: &str, study: &str) -> anyhow::
     first_image(&standby, study).await?;
     println!("promotion   {:.1} s until it serves an image", began.elapsed().as_secs_f64());
     Ok(standby)
+}
+
+/// Waits until the standby of the node in `root/node` has caught up.
+pub(super) async fn await_standby(root: &Path) -> anyhow::Result<()> {
+    wait_for("the standby", async || {
+        let (all, _) = measured::<Standbys>(root, "standby status --dir node").await?;
+        Ok(all.standbys.iter().any(|it| it.records_behind_seconds.is_some() && it.images_behind_seconds.is_some()))
+    })
+    .await
 }
 
 async fn idle(node: &Alone) -> anyhow::Result<()> {

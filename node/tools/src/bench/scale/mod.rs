@@ -1,22 +1,26 @@
 //! `tessera bench scale`: start, memory, searches and the audit trail of a hospital with many years of records.
+//!
+//! Studies without images reach millions, and are measured here. A complete aged node is measured in `ageing`.
 
-mod fill;
+mod ageing;
+mod console;
+mod figures;
+mod recovery;
+mod web;
 
-use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
-use http_body_util::BodyExt;
-use hyper::{Method, Request, header};
-use serde_json::{Value, json};
-use tessera_api::users::{NewApiToken, NewUser};
+use serde_json::json;
 use tessera_api::{self as api, client};
-use tessera_base::http_client::HttpClient;
-use tessera_base::password::random_password;
 
+use self::web::Web;
+use super::aged::Stage;
+use super::aged::catalogue::patient_id;
+use super::aged::plan::Plan;
+use super::aged::records::{STUDIES_PER_DISCLOSURE, VIEWER};
 use super::alone::{Alone, peak_megabytes};
-use super::fill::patient_id;
 use super::spread::Spread;
 use super::{machine, scratch};
 use crate::demo::federation::until;
@@ -32,27 +36,27 @@ pub struct Options {
     /// Audit records for each study
     #[arg(long, default_value_t = 11, value_parser = clap::value_parser!(u32).range(1..=20))]
     records_per_study: u32,
+    /// Measure a complete county's node with this many studies instead, and one with a tenth; 40000 take about 5 GB
+    #[arg(long, value_name = "STUDIES", conflicts_with = "studies")]
+    aged: Option<u32>,
     /// Only fill this stopped node
     #[arg(long, hide = true)]
     pub(super) fill: Option<PathBuf>,
+    /// What to fill it with
+    #[arg(long, hide = true, value_enum, default_value = "catalogue")]
+    stage: Stage,
 }
 
-pub async fn run(Options { studies, records_per_study, fill }: Options) -> anyhow::Result<()> {
-    for studies in studies {
+pub async fn run(Options { studies, records_per_study, aged, fill, stage }: Options) -> anyhow::Result<()> {
+    let sizes = aged.map_or(studies, |studies| vec![studies]);
+    for studies in sizes {
+        let plan = Plan { studies, records_per_study };
         match &fill {
-            Some(directory) => fill::run(directory, studies, records_per_study).await?,
+            Some(directory) => stage.run(directory, plan).await?,
+            None if aged.is_some() => ageing::run(plan).await?,
             None => measure(studies, records_per_study).await?,
         }
     }
-    Ok(())
-}
-
-/// A process of its own releases the databases when it ends.
-async fn fill_in_child(directory: &Path, studies: u32, records_per_study: u32) -> anyhow::Result<()> {
-    let words = format!("bench scale --studies {studies} --records-per-study {records_per_study} --fill");
-    let mut command = tokio::process::Command::new(std::env::current_exe()?);
-    let status = command.args(words.split(' ')).arg(directory).kill_on_drop(true).status().await?;
-    ensure!(status.success(), "cannot fill the node: {status}");
     Ok(())
 }
 
@@ -68,9 +72,10 @@ async fn measure(studies: u32, records_per_study: u32) -> anyhow::Result<()> {
         Ok((!is_scanning && status.freshness_ms.is_some() && status.outbox_pending == 0).then_some(()))
     };
     until("the new node is idle", is_settled).await?;
-    let web = Web { address: node.http, token: create_token(&socket).await? };
+    let web = Web::open(node.http, &socket).await?;
 
-    let (node, begun) = node.restart(fill_in_child(&directory, studies, records_per_study)).await?;
+    let filled = Stage::Catalogue.run_in_child(&directory, Plan { studies, records_per_study });
+    let (node, begun) = node.restart(filled).await?;
     ensure!(web.studies("AccessionNumber=FILL00000000").await? == 1, "the oldest study was not found");
     println!("  {:<32}{:>7.1} s", "start to first search", begun.elapsed().as_secs_f64());
     measure_requests(&web, studies, 2 * records_per_study as usize).await?;
@@ -80,29 +85,12 @@ async fn measure(studies: u32, records_per_study: u32) -> anyhow::Result<()> {
     node.stop().await
 }
 
-/// A node issues tokens only once it has an account.
-async fn create_token(socket: &Path) -> anyhow::Result<String> {
-    let (name, roles) = (String::from("bench"), vec!["physician".to_owned(), "privacy-officer".to_owned()]);
-    let token = NewApiToken { name: name.clone(), site: None, roles: roles.clone(), days: 7, launch: false };
-    let user =
-        NewUser { display_name: name.clone(), name, site: None, roles, title: None, password: random_password() };
-    client::call(socket, api::users::add_user(user), |_| {}).await?;
-    client::call(socket, api::users::create_token(token), |_| {}).await?.secret.context("the token has no secret")
-}
-
 async fn measure_requests(web: &Web, studies: u32, records: usize) -> anyhow::Result<()> {
     let of = |patient| json!({"patient": patient_id(patient)});
-    // Only the generated views are counted: a trail also lists these requests, and every bulk load of the crosswalk.
-    let search = async |it: u32| {
-        let page: Value = serde_json::from_str(&web.send("api/v1/audit/search", Some(of(it))).await?)?;
-        let users = page["items"].as_array().into_iter().flatten().filter_map(|record| record["user"].as_str());
-        let views = users.filter(|user| user.starts_with(fill::VIEWER)).count();
-        anyhow::Ok(views)
-    };
-    sample("a patient's audit search", studies, records, search).await?;
+    sample("a patient's audit search", studies, records, async |patient| web.views(patient).await).await?;
     let export = async |it: u32| {
         let csv = web.send("api/v1/audit/export", Some(of(it + 1))).await?;
-        anyhow::Ok(csv.lines().filter(|line| line.contains(fill::VIEWER)).count())
+        anyhow::Ok(csv.lines().filter(|line| line.contains(VIEWER)).count())
     };
     sample("a patient's audit export", studies, records, export).await?;
     sample("a patient's disclosures", studies, 1, async |it| web.items("disclosures", of(it)).await).await?;
@@ -120,42 +108,13 @@ async fn sample(
     expected: usize,
     request: impl AsyncFn(u32) -> anyhow::Result<usize>,
 ) -> anyhow::Result<()> {
-    let (step, mut milliseconds) = (studies / fill::STUDIES_PER_DISCLOSURE / (SAMPLES + 1), Vec::new());
+    let (step, mut milliseconds) = (studies / STUDIES_PER_DISCLOSURE / (SAMPLES + 1), Vec::new());
     for number in 1..=SAMPLES {
         let begun = Instant::now();
-        let found = request(number * step * fill::STUDIES_PER_DISCLOSURE / 2).await?;
+        let found = request(number * step * STUDIES_PER_DISCLOSURE / 2).await?;
         milliseconds.push(begun.elapsed().as_secs_f64() * 1e3);
         ensure!(found == expected, "{what}: {found} results instead of {expected}");
     }
     println!("  {what:<32}{:>7.1} ms", Spread::of(&milliseconds));
     Ok(())
-}
-
-struct Web {
-    address: SocketAddr,
-    token: String,
-}
-
-impl Web {
-    async fn studies(&self, query: &str) -> anyhow::Result<usize> {
-        Ok(serde_json::from_str::<Vec<Value>>(&self.send(&format!("dicom-web/studies?{query}"), None).await?)?.len())
-    }
-
-    async fn items(&self, list: &str, query: Value) -> anyhow::Result<usize> {
-        let page: Value = serde_json::from_str(&self.send(&format!("api/v1/{list}/search"), Some(query)).await?)?;
-        Ok(page["items"].as_array().context("the answer is not a page")?.len())
-    }
-
-    async fn send(&self, path: &str, body: Option<Value>) -> anyhow::Result<String> {
-        let request = Request::builder()
-            .method(if body.is_some() { Method::POST } else { Method::GET })
-            .uri(format!("http://{}/{path}", self.address))
-            .header(header::CONTENT_TYPE, "application/json")
-            .header(header::AUTHORIZATION, format!("Bearer {}", self.token));
-        let body = body.map(|it| it.to_string()).unwrap_or_default();
-        let (head, body) = HttpClient::plain()?.send(request.body(body.into())?).await?.into_parts();
-        let text = String::from_utf8_lossy(&body.collect().await?.to_bytes()).into_owned();
-        ensure!(head.status.is_success(), "{path}: {}: {text}", head.status);
-        Ok(text)
-    }
 }

@@ -1,28 +1,23 @@
-//! Fills a stopped node through the site's own services: crosswalk rows, studies, disclosures and audit records.
-
-use std::path::Path;
-use std::sync::Arc;
-use std::time::Instant;
+//! Writes crosswalk rows, disclosures and audit records through a stopped node's own services.
 
 use anyhow::{Context, ensure};
-use tessera_archive::Archive;
-use tessera_base::config::Config;
-use tessera_base::home::Home;
+use tessera_base::config::SiteConfig;
 use tessera_consensus::UnixMillis;
 use tessera_federation::retrieve::wire::v1::{
     self, Basis, Challenge, RetrievalId, RetrievalRequest, SignedRequest, StudyRef,
 };
 use tessera_federation::{DisclosureId, RecordId};
-use tessera_member::{Member, databases, founding};
+use tessera_member::Member;
 use tessera_policy::{Identifier, Issuer, Purpose, Role, Uid};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::identity::LoadCrosswalk;
-use tessera_site::{Caller, Site, catalogue};
+use tessera_site::{Caller, Site};
 use tessera_storage::engine::Batch;
-use tessera_storage::pixels::SiteKey;
 
+use super::catalogue::{patient_id, study_uid};
+use super::plan::Plan;
+use super::timed;
 use crate::bench::crosswalk::resident;
-use crate::bench::fill::{patient_id, study_uid, write_studies};
 
 pub const STUDIES_PER_DISCLOSURE: u32 = 10;
 /// The start of the user name in each generated audit record.
@@ -34,41 +29,36 @@ fn batches(count: u32) -> impl Iterator<Item = impl Iterator<Item = u32>> {
     (0..count).step_by(BATCH).map(move |first| (first..count).take(BATCH))
 }
 
-async fn timed(count: u64, what: &str, work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
-    let begun = Instant::now();
-    work.await?;
-    let seconds = begun.elapsed().as_secs_f64();
-    println!("  wrote {count} {what} in {seconds:.0} s, {:.0} a second", count as f64 / seconds);
-    Ok(())
+fn operator(local: &SiteConfig) -> Caller {
+    Caller::operator(local.id.clone(), "bench", Role::Physician)
 }
 
-pub async fn run(directory: &Path, studies: u32, records_per_study: u32) -> anyhow::Result<()> {
-    let home = Home::new(directory);
-    let (config, secrets, (own, genesis)) =
-        (Config::read(&home.config())?, home.load_secrets()?, founding::installed(&home)?);
-    let engine = Arc::new(databases::open_archive(&home, &secrets.site)?);
-    ensure!(catalogue::totals(&*engine)?.studies == 0, "cannot fill the node: it has studies; use a new node");
-    let archive = Archive::open(engine, &home.pixels(), SiteKey::new(*secrets.site), config.clone())?;
-    let (local, key) = (config.default_site().clone(), secrets.command.clone());
-    let site = &Member::open(home, config, secrets, &own, genesis, archive.clone())?.site;
-    let (caller, patients) = (Caller::operator(local.id.clone(), "bench", Role::Physician), studies / 2);
-    timed(patients.into(), "crosswalk rows", crosswalk(site, &caller, patients)).await?;
-    timed(studies.into(), "studies", async { write_studies(&**archive.engine(), &local, studies) }).await?;
-    let count = studies / STUDIES_PER_DISCLOSURE;
-    timed(count.into(), "disclosures", disclosures(site, request(site, &caller)?.sign(&key), count)).await?;
-    let (issuer, rounds) = (Issuer::parse(&local.issuer)?, 2 * records_per_study);
-    let count = u64::from(patients) * u64::from(rounds);
-    timed(count, "audit records", audit(site, &caller, &issuer, patients, rounds)).await?;
-    ensure!(site.users.audit.count()? >= count, "some audit records were not written; is the disk full?");
-    Ok(())
-}
-
-async fn crosswalk(site: &Site, caller: &Caller, patients: u32) -> anyhow::Result<()> {
-    for batch in batches(patients) {
-        let rows =
-            batch.map(|it| (u64::from(it), vec![String::new(), patient_id(it), "resident".into(), resident(it).0]));
-        site.identity.crosswalk.load(caller, LoadCrosswalk { rows: rows.collect(), ..Default::default() }).await?;
+/// Links each of a site's patient IDs to a resident ID number.
+pub async fn crosswalk(site: &Site, local: &SiteConfig, patients: &[u32]) -> anyhow::Result<()> {
+    let row = |patient: &u32| {
+        let fields = vec![String::new(), patient_id(*patient), "resident".into(), resident(*patient).0];
+        (u64::from(*patient), fields)
+    };
+    for batch in patients.chunks(BATCH) {
+        let request = LoadCrosswalk { rows: batch.iter().map(row).collect(), ..Default::default() };
+        site.identity.crosswalk.load(&operator(local), request).await?;
     }
+    Ok(())
+}
+
+/// Writes the disclosures and the audit records, all at the node's first site.
+pub async fn trail(member: &Member, plan: Plan) -> anyhow::Result<()> {
+    let site = &member.site;
+    let local = member.config.default_site();
+    let caller = operator(local);
+    let count = plan.studies / STUDIES_PER_DISCLOSURE;
+    let signed = request(site, &caller)?.sign(&member.secrets.command);
+    timed(count.into(), "disclosures", disclosures(site, signed, count)).await?;
+    let issuer = Issuer::parse(&local.issuer)?;
+    let rounds = 2 * plan.records_per_study;
+    let count = u64::from(plan.patients()) * u64::from(rounds);
+    timed(count, "audit records", audit(site, &caller, &issuer, plan.patients(), rounds)).await?;
+    ensure!(site.users.audit.count()? >= count, "some audit records were not written; is the disk full?");
     Ok(())
 }
 
