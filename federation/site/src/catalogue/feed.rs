@@ -62,7 +62,7 @@ pub(crate) enum Follower {
 }
 
 impl Follower {
-    /// Whether it runs only on some nodes. It begins with a scan, so entries wait for it only after its first read.
+    /// Whether it runs only on some nodes. Entries wait for it only once it has joined or read.
     pub const fn is_optional(self) -> bool {
         matches!(self, Self::PatientTexts | Self::TextedFilms | Self::Orders | Self::Alerts | Self::OptOuts)
     }
@@ -195,7 +195,7 @@ impl Feed {
     }
 
     /// Announces a change of patients' rows, links or orders. It needs no entry: these followers begin with a scan,
-    /// or see the new link in the ledger.
+    /// count the crosswalk's edits, or see the new link in the ledger.
     pub fn remind_of_patients(&self, patients: &[Identifier]) {
         for follower in [
             Follower::Orders,

@@ -23,6 +23,7 @@ impl Site {
         let this = Self::open_services(setup)?;
         super::look_wiring::connect_budget(&this);
         for site in &merged {
+            crate::store::SweepMark::void_all(&this.base.store)?;
             Startup::finish(&this.base.store, &this.exchange.consultations.cases.writer, site)?;
         }
         Ok(this)

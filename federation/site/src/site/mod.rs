@@ -233,6 +233,7 @@ impl Site {
         let access = AccessServices::new(&base, &identity, &disclosure, &users);
         let quality = QualityServices::new(&base, &registrations, &users);
         let recognition = RecognitionServices::new(&base, (&identity, &lookups), &disclosure, &users, &quality);
+        recognition.alerts.join_feed()?;
         let activity =
             Arc::new(Activity::open(store.clone(), ledger.clone(), setup.sealing.clone(), ports.runtime.clone())?);
         let history = history(&base, &identity, &lookups, registrations, &disclosure, &recognition);

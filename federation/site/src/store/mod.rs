@@ -41,7 +41,7 @@ pub use page::{Cursor, Page, Paging};
 pub use prefix::Prefix;
 pub(crate) use schema::{OwnStudy, WithdrawnStudy, tables};
 pub use survey::TableCount;
-pub(crate) use sweep::Sweep;
+pub(crate) use sweep::{Sweep, SweepMark};
 pub use table::{NodeValue, Table};
 
 pub use vault::{NameHash, VAULT, Vault, VaultError};

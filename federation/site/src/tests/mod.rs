@@ -70,6 +70,7 @@ mod register;
 mod registrar;
 mod reports;
 mod research;
+mod restart_work;
 mod retention;
 mod retries;
 mod routine_work;

@@ -29,15 +29,15 @@ use crate::{Caller, DAY_MS};
 const NEW: u32 = 900;
 const MINUTE_MS: u64 = 60 * SECOND_MS;
 
-fn typed(number: u32) -> String {
+pub(super) fn typed(number: u32) -> String {
     format!("hospital:TRIAL/P{number}")
 }
 
-fn uid(number: u32) -> String {
+pub(super) fn uid(number: u32) -> String {
     format!("1.7.{number}")
 }
 
-fn image(number: u32) -> Description {
+pub(super) fn image(number: u32) -> Description {
     let (patient_id, accession) = (format!("P{number}"), format!("A{number}"));
     Description {
         patient_id,
@@ -50,7 +50,7 @@ fn image(number: u32) -> Description {
     }
 }
 
-fn row(number: u32) -> String {
+pub(super) fn row(number: u32) -> String {
     format!("TRIAL,P{number},resident,11010519491231002X")
 }
 
@@ -72,7 +72,7 @@ fn order(node: &Node, number: u32) {
     ok(node.orders.apply(&node.caller(), &[OrderRequest { change, details, study_uid, sent, prefetch_max: 0 }]));
 }
 
-fn consent(world: &World, number: u32) {
+pub(super) fn consent(world: &World, number: u32) {
     world.grant(A, &identifier(&typed(number)));
 }
 
@@ -83,7 +83,7 @@ pub(super) fn fetch(node: &Node, patient: String, study: String) {
 }
 
 /// Hospital B fetches a study and accepts it.
-fn accept(world: &World, patient: String, study: String) {
+pub(super) fn accept(world: &World, patient: String, study: String) {
     let (node, caller) = (&world[B], world[B].physician());
     let prompt = ok(node.recognition.checks.check(&caller, &patient, "CT-CHEST")).prompt.expect("a prompt");
     fetch(node, patient, study);
@@ -228,7 +228,7 @@ fn a_listed_patient_is_scanned_again_only_after_a_change_of_their_own() {
 }
 
 /// Hospital B has accepted hospital A's study of patient 100, whom it knows as patient 200.
-fn accepted_through_rows() -> World {
+pub(super) fn accepted_through_rows() -> World {
     let world = World::with_study();
     world[A].store_quiet(image(100));
     // The record is then under the patient ID, and only a link leads to it.

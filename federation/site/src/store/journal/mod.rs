@@ -25,7 +25,7 @@ pub use self::tail::{LogEnd, ReplayedLog};
 use self::wire::{Entry, Kind, Record};
 use super::schema::{self, OnRestore, Schema};
 use super::vault::number_bytes;
-use super::{Store, VAULT, tables};
+use super::{Ordered, Store, VAULT, tables};
 use crate::ports::Runtime;
 use crate::retry::Trigger;
 use crate::{Result, lock};
@@ -33,10 +33,19 @@ use crate::{Result, lock};
 /// Entries in one file or one write.
 pub(crate) const PAGE: usize = 256;
 
+/// The kinds that [`BY_KIND`] lists.
+const LISTED_KINDS: [Kind; 2] = [Kind::Denial, Kind::SentReferral];
+
+static BY_KIND: Ordered<Newest> = Ordered {
+    name: "kind",
+    terms: |newest| Vec::from_iter(LISTED_KINDS.contains(&newest.entry.kind).then(|| encode(&newest.entry.kind))),
+    position: |_| 0,
+};
+
 tables! {
     /// Subject: its newest entry in the restriction journal.
     RESTRICTIONS: Table<[u8], Newest> {
-        number: Prefix::Restrictions, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
+        number: Prefix::Restrictions, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [BY_KIND],
         owner: Node, restore: Recovered, correction: Kept, deletion: Never("any backup may need it"),
     }
     /// Journal entry: itself, to be copied to the ledger.
@@ -139,6 +148,12 @@ impl Store {
     /// The newest entry of every subject.
     pub(crate) fn journal_entries(&self) -> Result<Vec<Entry>> {
         RESTRICTIONS.scan(self).map(|found| Ok(found?.entry)).collect()
+    }
+
+    /// The newest entry of every subject of one kind.
+    pub(crate) fn journal_entries_of(&self, kind: Kind) -> Result<Vec<Entry>> {
+        assert!(LISTED_KINDS.contains(&kind), "the index lists the kind");
+        RESTRICTIONS.ordered(self, &BY_KIND, vec![encode(&kind)], None)?.map(|found| Ok(found?.1.entry)).collect()
     }
 
     fn newest(&self, name: &[u8]) -> Result<Option<Newest>> {

@@ -65,7 +65,7 @@ impl<'a> Carrier<'a> {
                 self.carry_withdrawal(&identifier, &details)?;
             }
         }
-        for entry in self.recorder.store.journal_entries()?.iter().filter(|it| it.kind == Kind::Denial) {
+        for entry in self.recorder.store.journal_entries_of(Kind::Denial)? {
             let (identifier, details): (Identifier, ConsentDetails) = entry.read()?;
             let is_present = machine::consent(self.recorder.ledger.state(), &details.consent)?.is_some();
             let is_known = is_present || self.recorder.records.pending(&details.consent)?.is_some();

@@ -17,10 +17,19 @@ use crate::catalogue::feed::{Change, Follower};
 use crate::features::audit::Action;
 use crate::retry::{Round, retry_on_error};
 use crate::store::journal::wire::Kind;
+use crate::store::{NameHash, SweepMark, tables};
 use crate::{Caller, Result, lock};
 
 /// How long a scan of the opt-outs waits after a change or a failure, so that the rows of one load share it.
 const SCAN_DELAY: Duration = Duration::from_secs(600);
+
+tables! {
+    /// Hash of a consent's ID: that it is a denial, or could not be read, so that each start reads it in the ledger.
+    pub(crate) POSSIBLE_DENIALS: Table<NameHash, NameHash> {
+        number: 969, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("the journal may lack the denial"),
+    }
+}
 
 /// By the identifier that they were recorded under. Lifted ones are included.
 type OptOuts = BTreeMap<Identifier, Vec<ConsentDetails>>;
@@ -75,14 +84,49 @@ impl Consents {
 
     /// The journal lacks what earlier releases recorded. Blocks.
     pub(crate) fn opt_outs_in_ledger(&self) -> Result<OptOuts> {
+        let recorded_under = match self.list_possible_denials() {
+            Ok(()) => self.possibly_denied()?,
+            Err(error) if error.is_disk_full() => CONSENTS.all(&self.store)?,
+            Err(error) => return Err(error),
+        };
         let mut all = OptOuts::new();
-        for under in CONSENTS.scan(&self.store) {
-            let under = under?;
-            for found in history::look_up(self.ledger.replica(), &self.keys.all_cached(&under)?)?.consents {
-                self.add_own_opt_out(&mut all, under.clone(), found.details);
+        for under in recorded_under {
+            for details in self.cached_consents(&under)? {
+                self.add_own_opt_out(&mut all, under.clone(), details);
             }
         }
         Ok(all)
+    }
+
+    /// The consents under an identifier that the stored keys open.
+    fn cached_consents(&self, under: &Identifier) -> Result<Vec<ConsentDetails>> {
+        let found = history::look_up(self.ledger.replica(), &self.keys.all_cached(under)?)?;
+        Ok(found.consents.into_iter().map(|consent| consent.details).collect())
+    }
+
+    /// Reads all consents once. The journal has the denials that are recorded afterwards.
+    fn list_possible_denials(&self) -> Result<()> {
+        let mark = SweepMark::new(&self.store, "denials", &());
+        if mark.get::<()>(&self.store)?.is_some() {
+            return Ok(());
+        }
+        for found in CONSENTS.scan_with_hashes(&self.store) {
+            let (hash, under) = found?;
+            let consents = self.cached_consents(&under)?;
+            let details = consents.iter().find(|details| CONSENTS.name_hash(&self.store, &details.consent) == hash);
+            if details.is_none_or(|details| is_denial(&details.terms)) {
+                POSSIBLE_DENIALS.write(&self.store, &hash, &hash)?;
+            }
+        }
+        mark.write(&self.store, &())
+    }
+
+    fn possibly_denied(&self) -> Result<Vec<Identifier>> {
+        let mut identifiers = Vec::new();
+        for hash in POSSIBLE_DENIALS.scan(&self.store) {
+            identifiers.extend(CONSENTS.by_name_hash(&self.store, hash?)?);
+        }
+        Ok(identifiers)
     }
 
     fn add_own_opt_out(&self, all: &mut OptOuts, under: Identifier, details: ConsentDetails) {
@@ -119,7 +163,7 @@ impl Consents {
 
     /// Blocks.
     fn uncovered_documents(&self, mut all: OptOuts) -> Result<Vec<(Identifier, ConsentDetails)>> {
-        for entry in self.store.journal_entries()?.into_iter().filter(|it| it.kind == Kind::Denial) {
+        for entry in self.store.journal_entries_of(Kind::Denial)? {
             let (under, details): (Identifier, ConsentDetails) = entry.read()?;
             self.add_own_opt_out(&mut all, under, details);
         }

@@ -40,6 +40,8 @@ pub(crate) use denials::{blocking_denials, general_opt_outs};
 pub use desk::OptedOut;
 pub use error::ConsentError;
 pub use grant::{GrantConsent, Submitted};
+#[cfg(test)]
+pub(crate) use later_documents::POSSIBLE_DENIALS;
 pub use list::{ConsentEntry, ConsentState, Effect};
 pub use recorder::Recorder;
 pub use records::ConsentRecords;

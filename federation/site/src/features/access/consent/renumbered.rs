@@ -104,7 +104,7 @@ impl ConsentRecords {
 
     /// Blocks.
     fn rescan(&self, identities: &Identities, now_ms: u64) -> Result<Arc<Scan>> {
-        let entries = identities.store.journal_entries()?.into_iter().filter(|it| it.kind == Kind::Denial);
+        let entries = identities.store.journal_entries_of(Kind::Denial)?.into_iter();
         let mut denials: Vec<(Identifier, ConsentDetails)> = entries.map(|it| it.read()).collect::<Result<_>>()?;
         // The journal lacks what earlier releases recorded.
         let mut denied = BTreeSet::from_iter(CONSENTS.select(&identities.store, |it| !it.kind().is_person_wide())?);

@@ -44,6 +44,11 @@ tables! {
         number: 689, scope: Node, key: By(Identifier::canonical_bytes), format: Frozen, indexes: [],
         owner: Patient, restore: Backup, correction: Kept, deletion: When("its rows are removed"),
     }
+    /// How often the crosswalk was edited. It shows a worker whether a restart has lost the reminder of an edit.
+    CROSSWALK_EDITS: Table<(), u64> {
+        number: 967, scope: Node, key: Fixed(b""), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("there is only one"),
+    }
 }
 
 moves! {
@@ -197,6 +202,12 @@ impl Rows {
         Ok(Self { store, issuers, editing: Mutex::default(), cache: ScanCache::default(), feed, changes })
     }
 
+    /// How often the rows were edited. It waits for a running edit, so the feed has the reminders of all of them.
+    pub fn announced_edits(&self) -> Result<u64> {
+        let _exclusive = lock(&self.editing);
+        Ok(CROSSWALK_EDITS.get(&self.store, &())?.unwrap_or(0))
+    }
+
     /// Parses a row, with what an operator has confirmed for this patient.
     pub fn parse(&self, fields: Vec<String>) -> Result<Row> {
         let mut row = Row::parse(fields, &self.issuers)?;
@@ -348,7 +359,11 @@ impl RowEdit<'_> {
         &mut self.batch
     }
 
-    pub fn submit(self) -> Result<Ticket> {
+    pub fn submit(mut self) -> Result<Ticket> {
+        if !self.changed.is_empty() {
+            let edits = CROSSWALK_EDITS.get(&self.rows.store, &())?.unwrap_or(0);
+            CROSSWALK_EDITS.put(&self.rows.store, &mut self.batch, &(), &(edits + 1));
+        }
         let names = self.changed.iter().flat_map(|it| [it.canonical_bytes(), it.unified().canonical_bytes()]);
         // A real name, which a removal may end, is also part of the patient's unchanged rows.
         let changed = if self.has_removal || self.has_real_name { None } else { Some(Vec::from_iter(names)) };

@@ -1,7 +1,10 @@
 //! Alerts a site when a study that it accepted is revised, reassessed, withdrawn or unlinked from its patient.
 //!
-//! The accepted records are watched in the replica, so the holder need not be reachable. All are checked at startup,
-//! and afterwards only those whose record, links or patient have changed. The same events retract unlinked decisions.
+//! The accepted records are watched in the replica, so the holder need not be reachable. Those are checked whose
+//! record, links or patient have changed, and all if a change may have been missed. The same events retract unlinked
+//! decisions.
+
+pub(super) mod resume;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -16,6 +19,7 @@ use tessera_federation::wire::v2::{self, AssessmentPublic};
 use tessera_federation::{RecognitionId, history, machine};
 use tessera_storage::engine::Batch;
 
+use self::resume::{DUE_CHECKS, Resumption};
 use super::book::{ALERTING, BY_IDENTITY, OPEN_ALERTS, PROMPTS};
 use super::changes::Change;
 use super::citation::accepted_study;
@@ -28,7 +32,7 @@ use crate::features::patients::patient_term;
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys};
 use crate::ports::Runtime;
-use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Trigger};
+use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Round, Trigger};
 use crate::store::moving::{Unfinished, moves};
 use crate::store::{Ordered, Store, Sweep, tables};
 use crate::text::Message;
@@ -52,11 +56,15 @@ static BY_PROMPT: Ordered<Watch> = Ordered {
     position: |_| 0,
 };
 
+/// Lists the watches whose salt is still to be read.
+static UNSALTED: Ordered<Watch> =
+    Ordered { name: "unsalted", terms: |watch| Vec::from_iter(watch.salt.is_none().then(Vec::new)), position: |_| 0 };
+
 tables! {
     /// A study record's tag: the acceptances that rest on it.
     ACCEPTED_RECORDS: Table<Tag, Watch> {
         number: Prefix::AcceptedRecords, scope: Federation, key: By(|it| it.to_key().to_vec()), format: Frozen,
-        indexes: [BY_PROMPT], owner: Node, restore: Backup, correction: Follows,
+        indexes: [BY_PROMPT, UNSALTED], owner: Node, restore: Backup, correction: Follows,
         deletion: When("the record is revised or withdrawn, or its acceptances are corrected"),
     }
 }
@@ -94,6 +102,7 @@ pub(crate) struct Progress {
     decided: BTreeSet<RecognitionId>,
     /// The passes over all accepted records and over all prompts.
     sweeps: [Sweep; 2],
+    resumption: Resumption,
 }
 
 pub struct Alerts {
@@ -211,13 +220,22 @@ impl Alerts {
             watch.salt = watch.salt.or(known.salt);
         }
         ACCEPTED_RECORDS.put(&self.store, batch, &watch.tag, &watch);
+        for prompt in &watch.prompts {
+            DUE_CHECKS.put(&self.store, batch, prompt, prompt);
+        }
         self.make_due(watch.tag);
         self.added.fire();
         Ok(())
     }
 
     /// Has a new decision's links checked, since one may have ended after its prompt.
-    pub(super) fn review(&self, prompt: RecognitionId) {
+    /// Hold the book's lock until the batch is submitted.
+    pub(super) fn review(&self, batch: &mut Batch, prompt: RecognitionId) {
+        DUE_CHECKS.put(&self.store, batch, &prompt, &prompt);
+        self.make_decision_due(prompt);
+    }
+
+    fn make_decision_due(&self, prompt: RecognitionId) {
         lock(&self.progress).decided.insert(prompt);
         self.added.fire();
     }
@@ -226,19 +244,27 @@ impl Alerts {
         lock(&self.progress).due.insert(tag.to_key().to_vec(), tag);
     }
 
-    /// Makes the records due whose acceptances have one of these terms of [`BY_IDENTITY`].
-    fn make_due_under(&self, terms: Vec<Vec<u8>>) -> Result<()> {
+    /// Makes a prompt's decision due, and the records that it rests on.
+    fn make_prompt_due(&self, id: RecognitionId) -> Result<()> {
+        lock(&self.progress).decided.insert(id);
+        for watch in ACCEPTED_RECORDS.ordered(&self.store, &BY_PROMPT, vec![id.as_bytes().to_vec()], None)? {
+            self.make_due(watch?.1.tag);
+        }
+        Ok(())
+    }
+
+    /// Makes the prompts due that have one of these terms of [`BY_IDENTITY`], and returns them.
+    fn make_due_under(&self, terms: Vec<Vec<u8>>) -> Result<Vec<RecognitionId>> {
+        let mut prompts = Vec::new();
         if terms.is_empty() {
-            return Ok(());
+            return Ok(prompts);
         }
         for prompt in PROMPTS.ordered(&self.store, &BY_IDENTITY, terms, None)? {
             let id = prompt?.1.id;
-            lock(&self.progress).decided.insert(id);
-            for watch in ACCEPTED_RECORDS.ordered(&self.store, &BY_PROMPT, vec![id.as_bytes().to_vec()], None)? {
-                self.make_due(watch?.1.tag);
-            }
+            self.make_prompt_due(id)?;
+            prompts.push(id);
         }
-        Ok(())
+        Ok(prompts)
     }
 
     fn feed(&self) -> &Feed {
@@ -247,9 +273,13 @@ impl Alerts {
 
     async fn on_change(self: &Arc<Self>, change: feed::Change) -> Result<()> {
         let this = self.clone();
-        let note = move || {
+        let note = move || -> Result<()> {
             let patient = this.changes.validity.identities.affected_by(&change)?;
-            this.make_due_under(patient.iter().map(patient_term).collect())
+            // The feed forgets the change before the prompts are checked.
+            for prompt in this.make_due_under(patient.iter().map(patient_term).collect())? {
+                DUE_CHECKS.write(&this.store, &prompt, &prompt)?;
+            }
+            Ok(())
         };
         self.runtime.offload(note).await
     }
@@ -281,16 +311,19 @@ impl Alerts {
 
     /// Returns whether the node has any prompt.
     pub(crate) async fn round(self: &Arc<Self>) -> Result<bool> {
-        self.feed().catch_up(Follower::Alerts, &*self.runtime, |it| self.on_change(it)).await?;
         let this = self.clone();
-        let (is_watching, unsalted) = self.runtime.offload(move || this.check_due()).await?;
+        let edits = self.runtime.offload(move || this.crosswalk_edits()).await?;
+        let followed = self.feed().catch_up(Follower::Alerts, &*self.runtime, |it| self.on_change(it)).await?;
+        let handled_edits = (followed == Round::Done).then_some(edits);
+        let this = self.clone();
+        let (is_watching, unsalted) = self.runtime.offload(move || this.check_due(handled_edits)).await?;
         for (at, watch) in unsalted.iter().enumerate() {
             self.read_salt(watch).await.inspect_err(|_| unsalted[at..].iter().for_each(|it| self.make_due(it.tag)))?;
         }
         Ok(is_watching)
     }
 
-    fn check_due(&self) -> Result<(bool, Vec<Watch>)> {
+    fn check_due(&self, handled_edits: Option<u64>) -> Result<(bool, Vec<Watch>)> {
         let is_watching = {
             let _updating = self.book.lock();
             !PROMPTS.is_empty(&self.store)?
@@ -300,6 +333,7 @@ impl Alerts {
             self.feed().leave(Follower::Alerts);
             return Ok((false, Vec::new()));
         }
+        self.resume()?;
         let (mut unsalted, restart) = (Vec::new(), |_: &_| lock(&self.progress).read = None);
         self.read_entries().and_then(|()| self.continue_sweeps()).inspect_err(restart)?;
         while let Some((_, tag)) = { lock(&self.progress).due.pop_first() } {
@@ -308,10 +342,11 @@ impl Alerts {
         while let Some(id) = { lock(&self.progress).decided.pop_first() } {
             // A full outbox must not cause a scan of all records.
             self.book.retract_if_unlinked(&self.changes, &id).inspect_err(|_| {
-                self.review(id);
+                self.make_decision_due(id);
                 unsalted.iter().for_each(|it: &Watch| self.make_due(it.tag));
             })?;
         }
+        self.save_progress(handled_edits).inspect_err(restart)?;
         Ok((true, unsalted))
     }
 

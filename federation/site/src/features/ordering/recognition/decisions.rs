@@ -258,8 +258,11 @@ impl Decisions {
         if !choice.is_reported {
             self.results.put_decision(&mut batch, &self.copies.validity, &prompt, outcome.corrections.len())?;
         }
+        if !choice.is_acceptance {
+            self.results.put_decline(&mut batch, &prompt.id);
+        }
+        self.alerts.review(&mut batch, prompt.id);
         let ticket = self.book.submit_outcome(&before, (&prompt, &outcome), &steps, batch)?;
-        self.alerts.review(prompt.id);
         self.results.wake();
         Ok(Some((prompt, ticket)))
     }

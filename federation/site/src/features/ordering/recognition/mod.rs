@@ -32,6 +32,8 @@ use strum::{IntoStaticStr, VariantNames};
 use crate::message;
 
 pub use alerts::Alerts;
+#[cfg(test)]
+pub(crate) use alerts::resume::DUE_CHECKS;
 pub(crate) use alerts::{links_named, record_named};
 pub(crate) use book::PROMPTS;
 pub use book::PromptBook;

@@ -11,6 +11,7 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{self, PromptStep, StepPublic, StepStatistics};
 use tessera_storage::engine::Batch;
 
+use super::alerts::resume::DUE_CHECKS;
 use super::outcome::ledger_ids;
 use super::{PromptBook, StudyChanges};
 use crate::features::indicators::two_part_body;
@@ -31,6 +32,17 @@ impl PromptBook {
         Ok(recognition::step(self.ledger.state(), &retraction(decision, site, salt))?.is_some())
     }
 
+    /// The ID that the ledger has for a prompt's decision in force.
+    fn written_id(&self, id: &RecognitionId) -> Result<RecognitionId> {
+        Ok(ledger_ids(*id).nth(self.stored_outcome(id)?.corrections.len()).unwrap_or(*id))
+    }
+
+    /// Whether the prompt's retraction was queued, and no check has found it in the ledger yet.
+    pub(super) fn is_retracting(&self, id: &RecognitionId) -> Result<bool> {
+        let written = self.written_id(id)?;
+        Ok(lock(&self.retracting).contains(&written))
+    }
+
     /// A restart may queue a retraction twice. The ledger takes only the first.
     pub(super) fn retract_if_unlinked(&self, changes: &StudyChanges, id: &RecognitionId) -> Result<()> {
         let _updating = self.lock();
@@ -39,7 +51,7 @@ impl PromptBook {
         if !changes.is_unlinked(&prompt, study)? {
             return Ok(());
         }
-        let written = ledger_ids(*id).nth(self.stored_outcome(id)?.corrections.len()).unwrap_or(*id);
+        let written = self.written_id(id)?;
         if self.is_retracted(written, &prompt.site, &study.salt)? {
             lock(&self.retracting).remove(&written);
         } else if !lock(&self.retracting).contains(&written) {
@@ -51,6 +63,7 @@ impl PromptBook {
                 two_part_body(&self.ledger, &prompt.site, (kind, &public), None, &statistics, &mut self.runtime.rng())?;
             Mark::step(&step.site, step.step, &statistics).put(&self.store, &mut batch, &public, &sealed);
             let draft = CommandContext::None.draft(Lane::Bulk, kind, public, Some(sealed));
+            DUE_CHECKS.put(&self.store, &mut batch, id, id);
             self.commands.enqueue(vec![draft], batch)?;
             lock(&self.retracting).insert(written);
         }

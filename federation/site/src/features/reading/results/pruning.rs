@@ -8,7 +8,9 @@ use std::time::Duration;
 use tessera_federation::RecognitionId;
 
 use super::Results;
+use crate::features::consultation::result_queue::DECLINED_PROMPTS;
 use crate::features::recognition::{PROMPTS, Prompt};
+use crate::store::SweepMark;
 use crate::{DAY_MS, Result};
 
 /// Keeps the first round away from the work of a start.
@@ -29,29 +31,39 @@ impl Results {
         }
     }
 
-    /// It starts from the prompts, because an addressee's record does not name its prompt.
     pub(crate) async fn prune(self: &Arc<Self>) -> Result<()> {
-        PROMPTS.sweep(&self.queue.store, &self.alerts.runtime, self, Self::prune_page).await
-    }
-
-    fn prune_page(&self, prompts: &[Prompt]) -> Result<()> {
-        let found = self.prunable(prompts.iter().map(|it| it.id))?;
-        if found.is_empty() {
-            return Ok(());
+        let store = &self.queue.store;
+        let runtime = &self.alerts.runtime;
+        let mark = SweepMark::new(store, "addressees", &());
+        if mark.get::<()>(store)?.is_none() {
+            PROMPTS.sweep(store, runtime, self, Self::list_declined).await?;
+            mark.write(store, &())?;
         }
-        // A decision may have been corrected since it was read.
-        let _updating = self.alerts.book.lock();
-        self.queue.delete_addressees(&self.prunable(found.into_iter())?)
+        DECLINED_PROMPTS.sweep(store, runtime, self, Self::prune_page).await
     }
 
-    fn prunable(&self, prompts: impl Iterator<Item = RecognitionId>) -> Result<Vec<RecognitionId>> {
-        let mut found = Vec::new();
-        for id in prompts {
-            if !self.queue.addressees(id.as_bytes())?.is_empty() && !self.may_be_withdrawn(&id)? {
-                found.push(id);
+    /// Lists what an earlier release or another node has decided. An addressee's record does not name its prompt.
+    fn list_declined(&self, prompts: &[Prompt]) -> Result<()> {
+        for prompt in prompts {
+            if !self.queue.addressees(prompt.id.as_bytes())?.is_empty() && !self.may_be_withdrawn(&prompt.id)? {
+                DECLINED_PROMPTS.write(&self.queue.store, &prompt.id, &prompt.id)?;
             }
         }
-        Ok(found)
+        Ok(())
+    }
+
+    fn prune_page(&self, prompts: &[RecognitionId]) -> Result<()> {
+        // A decision may have been corrected since it was listed.
+        let _updating = self.alerts.book.lock();
+        let mut declined = Vec::new();
+        for id in prompts {
+            if self.may_be_withdrawn(id)? {
+                DECLINED_PROMPTS.remove(&self.queue.store, id)?;
+            } else {
+                declined.push(*id);
+            }
+        }
+        if declined.is_empty() { Ok(()) } else { self.queue.delete_addressees(&declined) }
     }
 
     /// Only an acceptance is withdrawn, also after a retention plan has deleted its evidence.

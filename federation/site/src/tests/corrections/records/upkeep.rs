@@ -14,6 +14,7 @@ pub(super) fn samples() -> Vec<Sample> {
         Sample::new("upkeep: the profile", profile),
         Sample::new("upkeep: a false time", false_time),
         Sample::new("upkeep: liveness", liveness),
+        Sample::new("upkeep: sweeps", sweeps),
         Sample { world: joined, ..Sample::new("upkeep: a join", carried_denial) },
     ]
 }
@@ -51,6 +52,17 @@ fn profile(scene: &mut Scene) -> Vec<Probe> {
 fn liveness(scene: &mut Scene) -> Vec<Probe> {
     upgrade_all_but_c(&scene.0);
     pass_with(&scene.0, &[A], 10);
+    Vec::new()
+}
+
+/// The workers' lists hold only IDs, and are mostly empty.
+fn sweeps(scene: &mut Scene) -> Vec<Probe> {
+    let store = &scene[A].base.store;
+    let prompt = tessera_federation::RecognitionId::from_bytes([9; 16]);
+    crate::features::recognition::DUE_CHECKS.write(store, &prompt, &prompt).unwrap();
+    crate::features::consultation::result_queue::DECLINED_PROMPTS.write(store, &prompt, &prompt).unwrap();
+    crate::features::consent::POSSIBLE_DENIALS.write(store, &9, &9).unwrap();
+    scene[A].consent.consents.opt_outs_in_ledger().unwrap();
     Vec::new()
 }
 

@@ -32,7 +32,7 @@ impl Referrals {
         if store.last_rollback().is_none() && store.restored().is_some_and(|it| it.replayed == 0) {
             return Ok(lost);
         }
-        for entry in store.journal_entries()?.iter().filter(|it| it.kind == Kind::SentReferral) {
+        for entry in store.journal_entries_of(Kind::SentReferral)? {
             let sent: Sent = entry.read()?;
             if (caller.may_see(sent.from.as_str()) || caller.may_see(sent.to.as_str()))
                 && self.cases.book.referral(&sent.id)?.is_none()

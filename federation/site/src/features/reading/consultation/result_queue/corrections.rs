@@ -1,11 +1,11 @@
 //! Queues what a destination must be told when a case's study moves or is deleted, or an accepted study is recalled.
 
 use tessera_consensus::UnixMillis;
-use tessera_federation::ConsultationId;
+use tessera_federation::{ConsultationId, RecognitionId};
 use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
-use super::queue::{Restatement, Subject};
+use super::queue::{DECLINED_PROMPTS, Restatement, Subject};
 use super::{Addressee, Queued, ResultKind, ResultQueue};
 use crate::catalogue::{LocalPatient, StudyRecord};
 use crate::features::consultation::Case;
@@ -66,6 +66,12 @@ impl DecisionOutlet for ResultQueue {
             self.put(batch, &Queued::new(&prompt.site, ResultKind::Recognition, decision.at, subject), number);
         }
         Ok(())
+    }
+
+    fn put_decline(&self, batch: &mut Batch, prompt: &RecognitionId) {
+        if !self.destinations().is_empty() {
+            DECLINED_PROMPTS.put(&self.store, batch, prompt, prompt);
+        }
     }
 
     /// A new alert is enough, since the decision may be on its way.

@@ -12,7 +12,7 @@ use tessera_consensus::SiteId;
 
 pub(crate) use corrections::{ids_of, is_void, with_patient_ids};
 pub use queue::{Queued, ResultQueue};
-pub(crate) use queue::{RESULT_ADDRESSEES, Restatement, Subject};
+pub(crate) use queue::{DECLINED_PROMPTS, RESULT_ADDRESSEES, Restatement, Subject};
 
 use crate::features::identity::PatientRecord;
 

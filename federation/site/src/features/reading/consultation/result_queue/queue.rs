@@ -45,6 +45,11 @@ tables! {
         number: Prefix::ResultAddressees, scope: Node, key: By(|id| id.to_vec()), format: Frozen, indexes: [],
         owner: Case, restore: Backup, correction: Kept, deletion: With(|case: &ConsultationId| [*case.as_bytes()]),
     }
+    /// Prompt: that its examination was repeated, so that its addressees are to be deleted.
+    pub(crate) DECLINED_PROMPTS: Table<RecognitionId, RecognitionId> {
+        number: 968, scope: Node, key: By(|id| id.as_bytes().to_vec()), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: When("its addressees are, or it is accepted"),
+    }
 }
 
 moves! {
@@ -308,8 +313,9 @@ impl ResultQueue {
     pub(crate) fn delete_addressees(&self, prompts: &[RecognitionId]) -> Result<()> {
         let waiting = QUEUED_RESULTS.scan(&self.store).map(|it| Ok(*it?.key())).collect::<Result<BTreeSet<_>>>()?;
         let (_addressing, mut batch) = (lock(&self.addressing), Batch::new());
-        for id in prompts.iter().map(RecognitionId::as_bytes).filter(|id| !waiting.contains(*id)) {
-            RESULT_ADDRESSEES.delete(&self.store, &mut batch, id);
+        for id in prompts.iter().filter(|id| !waiting.contains(id.as_bytes())) {
+            RESULT_ADDRESSEES.delete(&self.store, &mut batch, id.as_bytes());
+            DECLINED_PROMPTS.delete(&self.store, &mut batch, id);
         }
         self.store.submit(batch).map(drop)
     }
