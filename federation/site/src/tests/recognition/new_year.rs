@@ -7,7 +7,7 @@ use futures::future;
 use super::examinations::{SCAN, chest, perform, wait};
 use crate::catalogue::Description;
 use crate::features::follow_ups::{self, Lack, List, Listed};
-use crate::patient_keys::Need;
+use crate::patient_keys::{Need, PATIENT_KEYS};
 use crate::tests::harness::{A, B, HOUR_MS, World, error_code, examined, ok, paged};
 
 /// The part of the default backfill pool that follow-ups may use.
@@ -157,4 +157,36 @@ fn finding_the_next_to_renew_reads_no_more_rows_if_more_wait() {
         world[A].host.disk.reads() - before
     });
     assert!(many < few + 8, "{few} rows, and then {many}");
+}
+
+#[test]
+fn a_follow_up_whose_window_has_ended_renews_after_those_that_are_due_soon() {
+    let world = advised([3, 8, 11]);
+    wait(&world, DAYS_TO_JANUARY);
+    scan_at_b(&world, 99);
+    leave_keys(&world, 1);
+    assert_eq!(unchecked(&world), [3, 11].map(study));
+    wait(&world, 1);
+    leave_keys(&world, 1);
+    assert_eq!(unchecked(&world), [study(11)]);
+}
+
+#[test]
+fn a_renewed_follow_up_that_needs_another_key_still_goes_by_its_due_date() {
+    let world = advised([8, 11]);
+    wait(&world, DAYS_TO_JANUARY);
+    scan_at_b(&world, 99);
+    leave_keys(&world, 1);
+    assert_eq!(unchecked(&world), [study(11)]);
+
+    let base = &world[A].base;
+    let renewed = follow_ups::of_study(&base.store, &study(8)).unwrap().remove(0);
+    PATIENT_KEYS.remove(&base.store, &(renewed.patient.clone(), base.keys.this_year())).unwrap();
+    let step = follow_ups::Step::Plan { due: None, item: None, phone: Some("13800000000".into()) };
+    assert!(ok(world[A].exchange.follow_ups.take_step(&world[A].caller(), &study(8), &renewed.id, step)));
+    assert_eq!(unchecked(&world), [8, 11].map(study));
+
+    wait(&world, 1);
+    leave_keys(&world, 1);
+    assert_eq!(unchecked(&world), [study(11)]);
 }

@@ -38,6 +38,9 @@ impl FollowUps {
             if follow_up.window == seen.window {
                 follow_up.check.next = None;
                 follow_up.check.lacks.insert(Lack::Unchecked);
+                if follow_up.check.watched.has_present_year(&self.ledger)? {
+                    follow_up.check.failures = follow_up.check.failures.max(1);
+                }
             }
             Ok(())
         })

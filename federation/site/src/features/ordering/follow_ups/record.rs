@@ -16,6 +16,8 @@ use crate::store::{Ordered, OwnStudy, Store, tables};
 use crate::{DAY_MS, Result};
 
 const REMINDER_DAYS: i32 = 7;
+/// Follow-ups that are due within so many days of New Year renew before those whose windows have ended.
+const ENDED_WAIT_DAYS: i32 = 60;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
@@ -158,10 +160,12 @@ impl FollowUp {
         const DONE: u64 = 1 << 32;
         const CLOSED: u64 = 2 << 32;
         let Some(window) = self.window else { return CLOSED };
-        let new_year = self.check.watched.year().and_then(|year| Day::new(i32::from(year) + 1, 1, 1));
-        // Nothing in the new year can fulfil one whose window has ended, so the first week's reminders go before it.
+        // After a failure it lacks more than a renewal, so the year that it is watched in may not be over.
+        let old_year = self.check.watched.year().filter(|_| self.check.failures == 0);
+        let new_year = old_year.and_then(|year| Day::new(i32::from(year) + 1, 1, 1));
+        // One whose window has ended gets no reminder, and nothing in the new year can fulfil it.
         let needed_on = match new_year {
-            Some(new_year) if window.until < new_year => new_year.plus(REMINDER_DAYS),
+            Some(new_year) if window.until < new_year => new_year.plus(ENDED_WAIT_DAYS),
             _ => window.due,
         };
         match self.list() {
