@@ -190,3 +190,14 @@ fn a_renewed_follow_up_that_needs_another_key_still_goes_by_its_due_date() {
     leave_keys(&world, 1);
     assert_eq!(unchecked(&world), [study(11)]);
 }
+
+#[test]
+fn a_renewal_that_release_0_4_missed_is_made_after_the_upgrade() {
+    let world = advised([9]);
+    wait(&world, DAYS_TO_JANUARY);
+    scan_at_b(&world, 9);
+    let stored = follow_ups::of_study(&world[A].base.store, &study(9)).unwrap().remove(0);
+    world[A].exchange.follow_ups.miss_renewal(&stored).unwrap();
+    assert_eq!(rows(&world)[0].follow_up.list(), List::Done);
+    assert!(unchecked(&world).is_empty());
+}

@@ -82,6 +82,18 @@ impl FollowUps {
         check.watched.has_news(&self.ledger)
     }
 
+    /// Whether it should be watched under a later year's keys than those of its last search, and is not queued.
+    pub(super) fn has_missed_renewal(&self, follow_up: &FollowUp) -> Result<bool> {
+        let Some(window) = follow_up.window else { return Ok(false) };
+        let Some(year) = follow_up.check.watched.year() else { return Ok(false) };
+        let is_settled = follow_up.is_fulfilled_here() && follow_up.check.next.is_none();
+        if is_settled || follow_up.ended.is_some() || follow_up.waits_for_keys() {
+            return Ok(false);
+        }
+        let is_watched = renewal(window, year, self.certified()).is_some();
+        Ok(is_watched && !follow_up.check.watched.has_present_year(&self.ledger)?)
+    }
+
     pub(super) async fn check(self: &Arc<Self>, seen: FollowUp, now: UnixMillis) -> Result<()> {
         let searched = match self.search(&seen, now).await {
             Ok(searched) => searched,

@@ -25,6 +25,8 @@ use crate::{Result, lock};
 pub(super) const PAGE: usize = 64;
 /// A restart reads at most about so many entries again.
 const UNSAVED_MAX: u64 = 4_096;
+/// Ends [`Progress::basis`] once the follow-ups were searched for renewals that release 0.4 has missed.
+const RENEWALS_CHECKED: &[u8] = &[1];
 
 /// The order of fields is part of the disk format.
 #[derive(Default, Serialize, Deserialize)]
@@ -146,17 +148,22 @@ impl FollowUps {
     fn read_entries(&self) -> Result<()> {
         let (replica, saved) = (self.ledger.replica(), FOLLOW_UP_PROGRESS.get(&self.store, &())?.unwrap_or_default());
         let (until, rewinds) = (replica.certified_size().min(replica.size()), rewinds::all(self.ledger.state())?.len());
+        let basis = encode(&(replica.federation(), self.ledger.has_protocol_4()?, rewinds));
         let present = Progress {
             read: until.0,
-            basis: encode(&(replica.federation(), self.ledger.has_protocol_4()?, rewinds)),
+            basis: [basis.as_slice(), RENEWALS_CHECKED].concat(),
             sites: self.persons.config.sites.iter().map(|it| it.id.clone()).collect(),
         };
         let mut from = LedgerSize(self.read.load(Ordering::SeqCst).max(saved.read));
         // A recovery of the core shortens the ledger.
-        let is_other = saved.basis != present.basis || from > until;
-        let needs_all = is_other || saved.sites != present.sites || from < replica.kept().entries;
+        let is_other = !saved.basis.starts_with(&basis) || from > until;
+        let has_other_rows = saved.basis != present.basis || saved.sites != present.sites;
+        let needs_all = is_other || has_other_rows || from < replica.kept().entries;
         if needs_all {
-            FOLLOW_UPS.scan(&self.store).try_for_each(|found| self.wake(&found?, is_other))?;
+            for found in FOLLOW_UPS.scan(&self.store) {
+                let follow_up = found?;
+                self.wake(&follow_up, is_other || self.has_missed_renewal(&follow_up)?)?;
+            }
         }
         while from < until && !needs_all {
             let leaves = replica.leaves_here(from, until)?;
@@ -169,6 +176,21 @@ impl FollowUps {
             FOLLOW_UP_PROGRESS.write(&self.store, &(), &present)?;
         }
         self.read.store(until.0, Ordering::SeqCst);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+impl FollowUps {
+    /// Stores what release 0.4 did after a search that came before the year's first ledger entry.
+    pub(crate) fn miss_renewal(&self, seen: &FollowUp) -> Result<()> {
+        self.update(seen, |follow_up, _| {
+            follow_up.check.next = Some(self.certified().plus_ms(350 * crate::DAY_MS));
+            Ok(())
+        })?;
+        let mut progress = FOLLOW_UP_PROGRESS.get(&self.store, &())?.unwrap_or_default();
+        progress.basis.pop();
+        FOLLOW_UP_PROGRESS.write(&self.store, &(), &progress)?;
         Ok(())
     }
 }
