@@ -235,6 +235,11 @@ impl PatientKeys {
 
     /// The key to write a record under: this year's, or else the newest cached one. Readers look under all years.
     pub async fn for_writing_as(&self, identifier: &Identifier, priority: Priority) -> Result<IdentifierKey> {
+        self.for_writing_with(identifier, priority.into()).await
+    }
+
+    /// [`Self::for_writing_as`] for work that has its own place in the order of need.
+    pub(crate) async fn for_writing_with(&self, identifier: &Identifier, need: Need) -> Result<IdentifierKey> {
         if self.may_have_missed_protection()? {
             return self.key_in_use(identifier)?.ok_or_else(|| KeyError::not_known().into());
         }
@@ -243,7 +248,7 @@ impl PatientKeys {
             Some(_) => newest_year_with_key(&self.ledger, self.this_year())?,
             None => self.this_year().min(self.last_known_year()?),
         };
-        let error = match self.of_years(identifier, year..=year, Caching::Store, priority.into()).await {
+        let error = match self.of_years(identifier, year..=year, Caching::Store, need).await {
             Ok(keys) => return keys.into_iter().next().ok_or_else(|| SiteError::inconsistent("no key for this year")),
             Err(paused @ SiteError::Keys(KeyError::BackfillPaused { .. })) => return Err(paused),
             Err(error) => error,
@@ -252,7 +257,7 @@ impl PatientKeys {
             let Some(key) = self.cached(identifier, earlier)? else { continue };
             // Only a denial may fall back from a protected key, and only to one that already reveals the patient.
             let is_weaker = protected_from.is_some_and(|first| earlier < first && first <= year);
-            if !is_weaker || (priority == Priority::Urgent && self.has_records(&key)?) {
+            if !is_weaker || (need == Need::Urgent && self.has_records(&key)?) {
                 return Ok(key);
             }
         }

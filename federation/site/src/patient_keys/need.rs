@@ -16,6 +16,8 @@ const PARTS: u64 = 8;
 pub(crate) enum Need {
     Urgent,
     Live,
+    /// Publishing an opt-out that was carried over from a former federation. It yields to nothing.
+    Denial,
     /// A search for an advised examination. It leaves one part of the pool to [`Self::Backfill`].
     FollowUp,
     /// Registering old studies, and counting new examinations. It has only that part while follow-ups wait.
@@ -31,7 +33,7 @@ impl Need {
         match self {
             Self::Urgent => Priority::Urgent,
             Self::Live => Priority::Live,
-            Self::FollowUp | Self::Backfill | Self::Correction | Self::Survey => Priority::Backfill,
+            Self::Denial | Self::FollowUp | Self::Backfill | Self::Correction | Self::Survey => Priority::Backfill,
         }
     }
 }
@@ -74,7 +76,7 @@ impl Demand {
             Need::Correction | Need::Survey if self.do_follow_ups_wait => 0,
             Need::Correction => allowed - part,
             Need::Survey => allowed - 2 * part,
-            Need::Urgent | Need::Live | Need::Backfill => allowed,
+            Need::Urgent | Need::Live | Need::Denial | Need::Backfill => allowed,
         }
     }
 
@@ -107,6 +109,7 @@ mod tests {
         ] {
             let demand = Demand { do_follow_ups_wait, backfilled, ..Demand::default() };
             assert_eq!(needs.map(|need| demand.limit(need, 8_000)), expected, "{do_follow_ups_wait}, {backfilled}");
+            assert_eq!(demand.limit(Need::Denial, 8_000), 8_000);
         }
     }
 }

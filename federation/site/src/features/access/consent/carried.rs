@@ -18,7 +18,7 @@ use super::records::{CONSENTS, PendingConsent, PendingState};
 use super::terms::{is_denial, overlap};
 use super::{ConsentRecords, Recorder};
 use crate::features::former::{CARRIED_DENIALS, Counts, FORMER_PATIENTS, FormerPatient};
-use crate::patient_keys::{KeyError, Priority};
+use crate::patient_keys::{KeyError, Need};
 use crate::retry::{Round, retry_on_error};
 use crate::store::Store;
 use crate::store::journal::wire::Kind;
@@ -206,6 +206,6 @@ impl Recorder {
             return if is_certified { self.on_consent_outcome(details.consent, Ok(())) } else { Ok(()) };
         }
         self.ledger.require_own_site(&details.author)?;
-        self.requeue(&details.consent, &self.keys.for_writing_as(identifier, Priority::Backfill).await?)
+        self.requeue(&details.consent, &self.keys.for_writing_with(identifier, Need::Denial).await?)
     }
 }
