@@ -147,7 +147,7 @@ struct Store {
 impl RocksEngine {
     /// Opens the database in `directory`, or creates one if none [exists](Self::exists). A database that fails
     /// [`Self::verify`] is refused and left untouched. Tables that exist and are not listed (written by a newer
-    /// version, say) are kept and not accessible.
+    /// version, say) are kept and not accessible. Deleted values may stay in the files until [`Engine::purge`].
     pub fn open(directory: &Path, tables: &[Table], options: EngineOptions) -> Result<Self, EngineError> {
         Self::open_with(directory, tables, options, database_options())
     }

@@ -5,7 +5,11 @@
 //! bottom-level file, and compacts the spans in which it meets a dead entry. It relies on the files alone, so it does
 //! not matter which release wrote them, or whether an earlier purge was interrupted.
 //!
-//! What an open snapshot still sees is moved to the bottom level. RocksDB compacts it there once the snapshot is released.
+//! Scattered overwrites still make every span of their key range dead. That holds even if all versions lie in upper
+//! levels: `CompactRange` always goes down to the bottom level, and RocksDB keeps a deletion until it gets there.
+//!
+//! What an open snapshot still sees is moved to the bottom level. RocksDB usually compacts it there once the snapshot is
+//! released. It does not in an idle database, or after a restart until another snapshot is released; the next purge does.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -64,6 +68,7 @@ pub(super) fn run(store: &Store) -> Result<(), EngineError> {
         }
     }
     store.check_compaction_room(&Vec::from_iter(families.iter().map(|family| family.handle)))?;
+    let earlier_failures = background_failures(store)?;
 
     // A range deletion hides dead entries from the search. Those before the snapshot are flushed and then compacted
     // with all that they cover; the search does not see later ones.
@@ -77,16 +82,26 @@ pub(super) fn run(store: &Store) -> Result<(), EngineError> {
 
     for (family, spans) in families.iter().zip(dead_spans) {
         for span in spans {
-            family.compact(&span);
+            family.compact(&span)?;
         }
         family.compact_range_deletions()?;
     }
     settle(store)?;
+    if background_failures(store)? > earlier_failures {
+        return Err(EngineError::Io { detail: format!("a compaction failed in {}", store.directory.display()) });
+    }
     history::remove_logs(&store.directory, Duration::ZERO)
         .map_err(|error| integrity::io_error(&store.directory, &error))
 }
 
-/// Waits for the background compactions, which keep replaced files on the disk. Reports a compaction that failed.
+/// How many flushes and compactions have failed since the opening. The binding discards a manual compaction's result,
+/// and RocksDB clears an error that it recovers from, such as a full disk.
+fn background_failures(store: &Store) -> Result<u64, EngineError> {
+    let count = store.db.property_int_value("rocksdb.background-errors").map_err(|error| engine_error(&error))?;
+    Ok(count.unwrap_or(0))
+}
+
+/// Waits for the background compactions, which keep replaced files on the disk. Reports an error that still lasts.
 fn settle(store: &Store) -> Result<(), EngineError> {
     let mut options = WaitForCompactOptions::default();
     options.set_timeout(SETTLING_MICROSECONDS_MAX);
@@ -174,14 +189,13 @@ impl Family<'_> {
             // files on the next level, and leaves most of the bottom level alone.
             for _ in 0..SPLIT_PASSES {
                 for Span { first, .. } in self.files_with_range_deletions(level)? {
-                    self.compact(&Span { last: Some(first.clone()), first });
+                    self.compact(&Span { last: Some(first.clone()), first })?;
                 }
             }
             // A background compaction may have given the files other bounds meanwhile.
-            self.files_with_range_deletions(level)?.iter().for_each(|span| self.compact(span));
+            self.files_with_range_deletions(level)?.iter().try_for_each(|span| self.compact(span))?;
         }
-        self.files_with_range_deletions(BOTTOM_LEVEL)?.iter().for_each(|span| self.compact(span));
-        Ok(())
+        self.files_with_range_deletions(BOTTOM_LEVEL)?.iter().try_for_each(|span| self.compact(span))
     }
 
     /// A file that cannot be read is included, because a compaction may have just replaced it.
@@ -195,10 +209,13 @@ impl Family<'_> {
     }
 
     /// Moves the span to the bottom level. It is forced there, because RocksDB may move a file down unread.
-    fn compact(&self, span: &Span) {
+    fn compact(&self, span: &Span) -> Result<(), EngineError> {
+        // The purge may have begun hours ago, and a checkpoint keeps the replaced files on the disk.
+        self.store.check_compaction_room(&[self.handle])?;
         let mut options = CompactOptions::default();
         options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
         self.store.db.compact_range_cf_opt(self.handle, Some(&span.first), span.last.as_ref(), &options);
+        Ok(())
     }
 }
 

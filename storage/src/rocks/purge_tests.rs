@@ -54,7 +54,7 @@ impl Database {
             batch.put(TABLE, key(row), value(row));
         }
         database.write(batch);
-        database.family().compact(&Span { first: Vec::new(), last: None });
+        database.family().compact(&Span { first: Vec::new(), last: None }).unwrap();
         database
     }
 
@@ -228,6 +228,22 @@ fn a_deletion_that_covers_nothing_does_not_keep_its_key_in_a_table_file() {
         database.purge();
         assert!(!is_in_table());
     }
+}
+
+#[test]
+fn a_purge_fails_if_one_of_its_compactions_does() {
+    let database = Database::with_rows(300);
+    let mut deletion = Batch::new();
+    deletion.delete(TABLE, key(150));
+    database.write(deletion);
+    database.flush();
+    // Directories take the names of the next table files.
+    for number in 0..200 {
+        drop(fs::create_dir(database.directory.path().join(format!("{number:06}.sst"))));
+    }
+    assert_eq!(background_failures(&database.engine.store), Ok(0));
+    assert!(database.engine.purge().is_err());
+    assert!(background_failures(&database.engine.store).unwrap() > 0);
 }
 
 #[test]
