@@ -67,7 +67,10 @@ impl Restoration {
     fn replace_small_files(&mut self, download: &Download, held: &Held, mut next: Held) -> anyhow::Result<()> {
         next.log = next.log.zip(held.cursor()).map(|((mark, _), cursor)| (mark, cursor));
         let (databases, old, new) = (next.databases(), &held.manifest.files, &next.manifest.files);
-        let is_small = |path: &str| !databases.iter().any(|it| Path::new(path).starts_with(it));
+        // The record of the last purge stays with its databases. A newer one would make the node skip that purge.
+        let is_purge_state = |path: &str| self.home.root().join(path) == self.home.purge_state();
+        let is_in_database = |path: &str| databases.iter().any(|database| Path::new(path).starts_with(database));
+        let is_small = |path: &str| !is_purge_state(path) && !is_in_database(path);
         let changed = Vec::from_iter(new.iter().filter(|(path, it)| is_small(path) && old.get(*path) != Some(*it)));
         let obsolete =
             Vec::from_iter(old.keys().filter(|it| is_small(it) && !new.contains_key(*it)).map(PathBuf::from));

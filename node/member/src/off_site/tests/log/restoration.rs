@@ -116,6 +116,26 @@ fn a_follower_gets_small_files_stops_at_a_gap_and_passes_it_with_the_next_base()
 }
 
 #[test]
+fn the_record_of_a_purge_is_replaced_only_together_with_the_databases() {
+    let bench = Bench::new();
+    let machine = Machine::new();
+    let restored = || fs::read_to_string(Home::new(machine.0.path()).purge_state()).expect("a record");
+    fs::write(bench.home.purge_state(), "old").expect("written");
+    Node::open(&bench, None).run(|node, copier| {
+        node.ship(1);
+        machine.advance(&bench);
+        fs::write(bench.home.purge_state(), "newer").expect("written");
+        copier.round(2).expect("a round");
+        machine.advance(&bench);
+        assert_eq!(restored(), "old");
+
+        copier.round(1 + DAY_MS).expect("a round");
+        machine.advance(&bench);
+        assert_eq!(restored(), "newer");
+    });
+}
+
+#[test]
 fn an_older_snapshot_replaces_an_unfinished_restore_of_the_newest() {
     let (bench, machine) = (Bench::new(), Machine::new());
     let older = Node::open(&bench, None).run(|node, copier| {
