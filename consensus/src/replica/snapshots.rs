@@ -139,9 +139,9 @@ impl Replica {
     }
 
     /// Releases the snapshots that must not outlast a purge.
-    pub(crate) fn release_old_snapshots(&self) {
+    pub(crate) fn release_old_snapshots(&self, now: UnixMillis) {
         let mut inner = lock(&self.inner);
-        let now = inner.certified_time();
+        let now = now.max(inner.certified_time());
         inner.snapshots.expire(now, DAY_MS);
     }
 

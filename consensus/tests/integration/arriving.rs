@@ -421,9 +421,20 @@ fn a_snapshot_lasts_a_week_while_it_is_read_but_only_a_day_unread_or_at_a_purge(
         if hours == 24 {
             assert!(unread.snapshot_of(size).is_none());
         }
-        release_old_snapshots(purged);
+        release_old_snapshots(purged, UnixMillis(0));
         assert_eq!(purged.snapshot_of(size).is_some(), hours < 24, "purged after {hours} hours");
     }
+}
+
+#[test]
+fn a_purge_releases_an_old_snapshot_although_the_certified_time_stands_still() {
+    let scene = Scene::new();
+    let cut_off = &scene.peers[0];
+    let taken = cut_off.certificate().expect("a certificate").time();
+    release_old_snapshots(cut_off, taken);
+    assert!(cut_off.snapshot().is_some());
+    release_old_snapshots(cut_off, UnixMillis(taken.0 + 86_400_000));
+    assert!(cut_off.snapshot().is_none());
 }
 
 #[test]

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use tessera_base::home::{Home, replace};
 use tessera_base::internal::spawn_blocking;
 use tessera_base::time::now_ms;
+use tessera_consensus::UnixMillis;
 
 use super::epochs;
 use crate::member::Member;
@@ -65,25 +66,50 @@ fn never_purged(home: &Home, now_ms: u64) -> Purged {
 }
 
 fn purge_due(member: &Member) -> anyhow::Result<()> {
-    let (path, now) = (member.home.purge_state(), now_ms());
+    let now = now_ms();
+    run_due(&member.home, now, || purge_databases(member, now), || purge_raft_log(member))
+}
+
+/// Runs the purges that are due, and records those that succeed. One that fails neither blocks nor repeats the other.
+fn run_due(
+    home: &Home,
+    now_ms: u64,
+    databases: impl FnOnce() -> anyhow::Result<()>,
+    raft_log: impl FnOnce() -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let path = home.purge_state();
     let stored: Option<Purged> = std::fs::read(&path).ok().and_then(|json| serde_json::from_slice(&json).ok());
-    let mut purged = stored.unwrap_or_else(|| never_purged(&member.home, now));
-    if is_due(purged.databases_ms, DATABASES_EVERY_MS, now) {
-        tessera_consensus::internal::release_old_snapshots(&member.replica);
-        member.replica.engine().purge()?;
-        member.archive.engine().purge()?;
-        purged.databases_ms = now;
-        tracing::info!("purged deleted records from the ledger and archive databases");
+    let mut purged = stored.unwrap_or_else(|| never_purged(home, now_ms));
+    let mut outcome = Ok(());
+    if is_due(purged.databases_ms, DATABASES_EVERY_MS, now_ms) {
+        match databases() {
+            Ok(()) => purged.databases_ms = now_ms,
+            Err(error) => outcome = Err(error),
+        }
     }
-    if is_due(purged.raft_log_ms, RAFT_LOG_EVERY_MS, now) {
-        member.core().map(|core| core.log_engine().purge()).transpose()?;
-        remove_ended_logs(member)?;
-        purged.raft_log_ms = now;
+    if is_due(purged.raft_log_ms, RAFT_LOG_EVERY_MS, now_ms) {
+        match raft_log() {
+            Ok(()) => purged.raft_log_ms = now_ms,
+            Err(error) => outcome = outcome.and(Err(error)),
+        }
     }
     if stored != Some(purged) {
         replace(&path, &serde_json::to_vec(&purged)?, 0o644)?;
     }
+    outcome
+}
+
+fn purge_databases(member: &Member, now_ms: u64) -> anyhow::Result<()> {
+    tessera_consensus::internal::release_old_snapshots(&member.replica, UnixMillis(now_ms));
+    member.replica.engine().purge()?;
+    member.archive.engine().purge()?;
+    tracing::info!("purged deleted records from the ledger and archive databases");
     Ok(())
+}
+
+fn purge_raft_log(member: &Member) -> anyhow::Result<()> {
+    member.core().map(|core| core.log_engine().purge()).transpose()?;
+    remove_ended_logs(member)
 }
 
 /// Removes the Raft logs of earlier epochs, once there has been time to investigate them.
@@ -128,6 +154,23 @@ mod tests {
         for (case, last_ms, now_ms, expected) in cases {
             assert_eq!(is_due(last_ms, DATABASES_EVERY_MS, now_ms), expected, "{case}");
         }
+    }
+
+    #[test]
+    fn a_purge_that_fails_is_not_recorded_and_the_other_one_is() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let home = Home::new(directory.path());
+        let succeed = || anyhow::Ok(());
+        let fail = || Err(anyhow::anyhow!("the disk is full"));
+        let recorded = || {
+            let json = std::fs::read(home.purge_state()).expect("a record");
+            let purged: Purged = serde_json::from_slice(&json).expect("valid");
+            [purged.databases_ms, purged.raft_log_ms]
+        };
+        assert!(run_due(&home, at(0, 0), fail, succeed).is_err());
+        assert_eq!(recorded(), [0, at(0, 0)]);
+        assert!(run_due(&home, at(8, 0), succeed, fail).is_err());
+        assert_eq!(recorded(), [at(8, 0), at(0, 0)]);
     }
 
     #[test]
