@@ -14,7 +14,7 @@ use tessera_base::locked;
 use tessera_base::time::now_ms;
 use tessera_site::catalogue::{CATALOGUE, cache, objects_of, quarantine};
 use tessera_storage::engine::Batch;
-use tessera_storage::pixels::internal::{is_complete, newest_packs};
+use tessera_storage::pixels::internal::{is_complete, newest_packs, note_mostly_live, sparse_packs};
 use tessera_storage::pixels::{ObjectHash, StoreError};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
@@ -47,8 +47,6 @@ struct Round {
     /// The packs that were mostly live. They are not read again until something may have changed that.
     live: BTreeSet<u64>,
     packs: Vec<u64>,
-    /// The packs that have lost objects or are worth compacting, until they are found mostly live or are gone.
-    waiting: BTreeSet<u64>,
     /// The counts of deletions and of damaged places.
     counts: (u64, usize),
 }
@@ -117,10 +115,8 @@ impl Archive {
     fn give_back_some(&self, round: &mut Round, stop: &CancellationToken) -> anyhow::Result<()> {
         let Some(_pin) = Pin::unless_backing_up(&self.pixels_directory)? else { return Ok(()) };
         self.forget_discarded()?;
-        // Before the purge, which takes packs off the list of those with deletions.
-        let packs = self.compaction_candidates(round);
         let purged = self.purge_packs(now_ms(), stop);
-        let packs = packs?;
+        let packs = self.compaction_candidates()?;
         let emptied = std::mem::take(&mut *locked(&self.emptied));
         for pack in emptied.iter().filter(|pack| is_complete(&self.pixels, **pack)) {
             self.compact_if_worth(*pack, stop)?;
@@ -130,11 +126,9 @@ impl Archive {
         for pack in round.due(packs, counts).into_iter().filter(|pack| !emptied.contains(pack)) {
             round.last = pack;
             match self.compact_if_worth(pack, stop) {
-                Ok(true) => {
-                    round.waiting.insert(pack);
-                }
+                Ok(true) => {}
                 Ok(false) => {
-                    round.waiting.remove(&pack);
+                    note_mostly_live(&self.pixels, pack)?;
                     round.live.insert(pack);
                 }
                 Err(error) => {
@@ -152,17 +146,11 @@ impl Archive {
     }
 
     /// The complete packs that are new or have lost an object, ascending. The others were looked at when they were new.
-    fn compaction_candidates(&self, round: &mut Round) -> anyhow::Result<Vec<u64>> {
+    fn compaction_candidates(&self) -> anyhow::Result<Vec<u64>> {
         let mut packs = BTreeSet::from_iter(newest_packs(&self.pixels));
-        for (pack, _) in self.pixels.packs_with_deletions()? {
-            packs.insert(pack);
-            if !round.live.contains(&pack) {
-                round.waiting.insert(pack);
-            }
-        }
-        packs.extend(&round.waiting);
+        packs.extend(self.pixels.packs_with_deletions()?.into_iter().map(|(pack, _)| pack));
+        packs.extend(sparse_packs(&self.pixels)?);
         packs.retain(|pack| is_complete(&self.pixels, *pack));
-        round.waiting.retain(|pack| packs.contains(pack));
         Ok(packs.into_iter().collect())
     }
 
@@ -279,11 +267,16 @@ mod tests {
         let header = std::fs::read(packs.join("0000000001.pack")).expect("a pack");
         std::fs::write(packs.join("0000001000.pack"), &header[..32]).expect("written");
         let archive = open(engine, folder.path());
-        let candidates = || archive.compaction_candidates(&mut Round::default()).expect("the index");
+        let candidates = || archive.compaction_candidates().expect("the index");
         assert_eq!(candidates(), [0_u64; 0]);
         archive.pixels.forget_and_wait(&receipt.hash, b"").expect("forgotten");
         archive.pixels.date_deletions(2).expect("the index");
         assert_eq!(candidates(), [1]);
+        archive.pixels.blank(1, 3).expect("blanked");
+        assert!(archive.pixels.packs_with_deletions().expect("the index").is_empty());
+        assert_eq!(candidates(), [1], "blanking frees no space");
+        note_mostly_live(&archive.pixels, 1).expect("the index");
+        assert_eq!(candidates(), [0_u64; 0]);
     }
 
     #[tokio::test]

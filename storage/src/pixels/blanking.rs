@@ -7,6 +7,7 @@
 //! 'U' pack 8 -> nothing              it has lost an object since the last `date_deletions`
 //! 'u' pack 8 -> time 8               since when it awaits blanking; 0 if unknown
 //! 'z' pack 8 -> (start 8, end 8)*    its blank records
+//! 'B' pack 8 -> nothing              it was blanked, and may be worth compacting
 //! 'Z'        -> time 8, pack 8       when the pass over all packs began, and where it continues
 //! ```
 
@@ -29,6 +30,7 @@ use crate::pixels::walk::{Step, Walk};
 pub(crate) const UNDATED: u8 = b'U';
 pub(crate) const DATED: u8 = b'u';
 pub(crate) const BLANKED: u8 = b'z';
+pub(crate) const SPARSE: u8 = b'B';
 pub(crate) const PASS_KEY: &[u8] = b"Z";
 /// The packs that the pass queues at a time.
 const PASS_PACKS: usize = 512;
@@ -155,6 +157,7 @@ impl PixelStore {
             let ranges = records.chunk_by(|a, b| a.end() == b.place.offset);
             let ends = ranges.flat_map(|run| [run[0].place.offset, run[run.len() - 1].end()]);
             batch.put(OBJECTS, mark(BLANKED, pack), Vec::from_iter(ends.flat_map(u64::to_be_bytes)));
+            batch.put(OBJECTS, mark(SPARSE, pack), []);
             wait_durable(engine, engine.submit(std::mem::take(&mut batch))?)?;
             write_blanks(&self.core.packs.open_for_append(pack)?, &records, &self.core.keys)
                 .map_err(|error| StoreError::io("overwriting deleted objects", &self.core.packs.path(pack), &error))?;

@@ -13,7 +13,7 @@
 //! 's'                         -> highest receipt number in use 8
 //! 'd', 'c'                    -> see `damages`
 //! 'r', 'x'                    -> see `redaction`
-//! 'U', 'u', 'Z', 'z'          -> see `blanking`
+//! 'U', 'u', 'Z', 'z', 'B'     -> see `blanking`
 //! 'p', 'm', 'k'               -> see `restored`
 //! 'N', 'n'                    -> see `carried`
 //! 'T', 't'                    -> see `tally`
@@ -223,7 +223,9 @@ pub(crate) fn delete_watermark(batch: &mut Batch, pack: u64) {
     batch.delete(OBJECTS, watermark_key(pack));
     batch.delete(OBJECTS, end_key(pack));
     batch.delete(OBJECTS, stub_key(pack));
-    for kind in [blanking::UNDATED, blanking::DATED, blanking::BLANKED, restored::COMPACTING, tally::TALLY] {
+    for kind in
+        [blanking::UNDATED, blanking::DATED, blanking::BLANKED, blanking::SPARSE, restored::COMPACTING, tally::TALLY]
+    {
         batch.delete(OBJECTS, restored::mark(kind, pack));
     }
 }

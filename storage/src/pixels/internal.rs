@@ -1,10 +1,13 @@
 //! What the node needs beyond the public interface. It may change in any release.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::engine::Engine;
+use crate::engine::{Batch, Engine};
+use crate::pixels::blanking::SPARSE;
 pub use crate::pixels::census::Census;
+use crate::pixels::restored::{mark, marked};
 use crate::pixels::scope::Depth;
 use crate::pixels::{
     ColdTier, OnRecovered, PixelStore, RecoveryReport, ScrubCursor, SiteKey, StoreError, StoreOptions, index,
@@ -30,6 +33,22 @@ pub fn open_unfinished(
 pub fn newest_packs(store: &PixelStore) -> std::ops::RangeInclusive<u64> {
     let highest = store.core.highest_pack();
     (highest / NEWEST_NUMBERS).saturating_sub(1) * NEWEST_NUMBERS..=highest
+}
+
+/// The packs that were blanked, until they are compacted or found mostly live.
+pub fn sparse_packs(store: &PixelStore) -> Result<BTreeSet<u64>, StoreError> {
+    Ok(marked(store.core.engine.as_ref(), SPARSE)?)
+}
+
+/// Takes a pack off the list of [`sparse_packs`].
+pub fn note_mostly_live(store: &PixelStore, pack: u64) -> Result<(), StoreError> {
+    let key = mark(SPARSE, pack);
+    if store.core.engine.get(index::OBJECTS, &key)?.is_some() {
+        let mut batch = Batch::new();
+        batch.delete(index::OBJECTS, key);
+        store.core.engine.submit(batch)?;
+    }
+    Ok(())
 }
 
 /// Whether [`PixelStore::complete_packs`] would list the pack.
