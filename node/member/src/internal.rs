@@ -13,3 +13,13 @@ pub use crate::restoration::choice::{Choice, abandon, has_all_images, recover, s
 pub use crate::restoration::survey::{SourceTimeout, Survey, backup_source, newest_intact};
 pub use crate::standby::life::sign_of_life;
 pub use crate::standby::promotion::survey as survey_for_promotion;
+
+/// `None` while a large archive's packs are being counted after a start. The node's status must not wait for that.
+pub fn compression_if_counted(
+    member: &crate::member::Member,
+) -> anyhow::Result<Option<tessera_api::compression::CompressionStatus>> {
+    if !tessera_storage::pixels::internal::has_savings(member.archive.pixels()) {
+        return Ok(None);
+    }
+    crate::backup::compression::status(member).map(Some)
+}

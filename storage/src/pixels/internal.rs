@@ -15,6 +15,8 @@ use crate::pixels::{
 
 /// [`newest_packs`] covers between one and two times so many pack numbers.
 const NEWEST_NUMBERS: u64 = 256;
+/// The pages of packs that [`has_savings`] counts, so that a small store always has its sums.
+const COUNTED_PAGES_MAX: usize = 2;
 
 /// As [`PixelStore::open_with_tier`], but it opens no finished pack. The report may therefore lack packs that are
 /// missing or truncated; a [`Census`] finds them.
@@ -70,4 +72,10 @@ pub fn bytes_from(store: &PixelStore, cursor: ScrubCursor) -> Result<u64, StoreE
         next = page.next;
     }
     Ok(bytes)
+}
+
+/// Whether [`PixelStore::savings`] would return at once. After a start, that takes until all packs are counted.
+pub fn has_savings(store: &PixelStore) -> bool {
+    // The census reports an index that cannot be read.
+    store.core.count_pages(COUNTED_PAGES_MAX) == Ok(true)
 }

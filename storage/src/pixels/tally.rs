@@ -10,6 +10,7 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{MutexGuard, PoisonError};
+use std::time::Duration;
 
 use crate::engine::{Batch, EngineError, Ticket, View};
 use crate::pixels::core::Core;
@@ -22,6 +23,8 @@ use crate::pixels::store::PixelStore;
 
 pub(crate) const TALLY: u8 = b't';
 const LAST_EARLIER_KEY: &[u8] = b"T";
+/// Lets a waiting writer wake up between two pages. The index's lock is not fair.
+const COUNTING_PAUSE: Duration = Duration::from_micros(200);
 
 /// The two kinds of packs that await conversion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -174,14 +177,22 @@ impl Core {
 
     /// Counts the packs that the sums do not cover yet. Writers wait for one page at most.
     pub(crate) fn count_totals(&self) -> Result<(), StoreError> {
+        self.count_pages(usize::MAX).map(drop)
+    }
+
+    /// As [`Self::count_totals`], but stops after `limit` pages. Returns whether the sums are complete.
+    pub(crate) fn count_pages(&self, limit: usize) -> Result<bool, StoreError> {
         if self.totals().counted_until == u64::MAX {
-            return Ok(());
+            return Ok(true);
         }
         let troubled = troubled_packs(self.engine.as_ref())?;
-        while self.count_page(&troubled)? {
-            std::thread::yield_now();
+        for _ in 0..limit {
+            if !self.count_page(&troubled)? {
+                return Ok(true);
+            }
+            std::thread::sleep(COUNTING_PAUSE);
         }
-        Ok(())
+        Ok(false)
     }
 
     /// Returns whether packs remain.

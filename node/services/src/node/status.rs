@@ -113,7 +113,7 @@ impl Node {
             receiving,
             quarantined: totals.quarantined + totals.variants,
             copies: copies::complete(engine)?,
-            compression: Some(tessera_member::backup::compression::status(&self.member)?),
+            compression: tessera_member::internal::compression_if_counted(&self.member)?,
             off_site: tessera_member::off_site::status(&self.member),
             standbys: self.standbys.list(),
             peers: self.member.peers_shown()?,

@@ -177,3 +177,20 @@ fn the_sums_are_counted_after_the_start() {
     drop(rig);
     assert_eq!(Rig::open(directory.path(), &engine).store.savings(), savings);
 }
+
+#[test]
+fn asking_whether_the_sums_are_ready_does_not_count_all_packs() {
+    let [young, old] = [12, 40].map(|packs| {
+        let (directory, engine) = filled(packs);
+        let rig = start(directory.path(), &engine);
+        let before = engine.reads();
+        assert!(!internal::has_savings(&rig.store));
+        let rows = engine.reads() - before;
+        rig.store.census().unwrap();
+        assert!(internal::has_savings(&rig.store));
+        rows
+    });
+    assert_eq!(young, old);
+    let (directory, engine) = filled(4);
+    assert!(internal::has_savings(&start(directory.path(), &engine).store));
+}
