@@ -482,8 +482,9 @@ impl Writer {
         // Taken first, or this batch might bring back the watermark of a pack that was removed meanwhile.
         let _turn = core.changing_index();
         let mut batch = Batch::new();
-        {
+        let moved = {
             let mut settlement = core.settlement();
+            let moved = settlement.moved_packs();
             // Watermarks first: those that this run's records move are not due yet.
             settlement.put_watermarks(&mut batch);
             for Placed { job, place } in placed {
@@ -501,7 +502,8 @@ impl Writer {
                     }
                 }
             }
-        }
+            moved
+        };
         let (mut changes, mut tallies) = (IndexChanges::default(), TallyChanges::default());
         for Placed { job, place } in placed {
             let place = if let Work::Adopted(own) = &job.work { own } else { place };
@@ -514,7 +516,11 @@ impl Writer {
         match core.submit_tallied(batch, tallies) {
             Ok(_) => Ok(()),
             // The engine's reserve is reached.
-            Err(EngineError::DiskFull { detail }) => Err(StoreError::DiskFull { detail }),
+            Err(EngineError::DiskFull { detail }) => {
+                // Their watermarks are lost with the batch, so the next start must write them.
+                core.checkpoints().unscanned.extend(moved);
+                Err(StoreError::DiskFull { detail })
+            }
             Err(error) => Err(error.into()),
         }
     }

@@ -59,6 +59,8 @@ impl Scope {
         let checkpoint = stored.filter(|checkpoint| depth == Depth::Unfinished && checkpoint.origin == origin);
         if let Some(checkpoint) = &checkpoint {
             *core.space.lock().unwrap_or_else(PoisonError::into_inner) = checkpoint.space;
+            // A pack that took one of these numbers again would count as finished.
+            core.skip_pack(checkpoint.highest);
             if stamp.is_some() && checkpoint.stamp == stamp {
                 return Self::of_checkpoint(core, checkpoint);
             }
@@ -117,10 +119,12 @@ impl Scope {
     fn leave_out_by_checkpoint(&mut self, core: &Core, checkpoint: &Checkpoint) -> Result<(), StoreError> {
         let troubled = troubled_packs(core.engine.as_ref())?;
         self.newest_from = checkpoint.growing;
-        self.present.retain(|pack| {
-            let is_open = *pack > checkpoint.highest || checkpoint.unfinished.contains(pack);
-            is_open || troubled.contains(pack) || self.known.remove(pack).is_none()
-        });
+        for packs in [&mut self.present, &mut self.evicted] {
+            packs.retain(|pack| {
+                let is_open = *pack > checkpoint.highest || checkpoint.unfinished.contains(pack);
+                is_open || troubled.contains(pack) || self.known.remove(pack).is_none()
+            });
+        }
         Ok(())
     }
 

@@ -74,6 +74,11 @@ impl Settlement {
         }
     }
 
+    /// The packs whose watermarks [`Self::put_watermarks`] would write.
+    pub(crate) fn moved_packs(&self) -> BTreeSet<u64> {
+        self.moved.clone()
+    }
+
     /// True when no record of `pack` is open.
     pub(crate) fn is_settled(&self, pack: u64) -> bool {
         self.packs.get(&pack).is_none_or(|progress| progress.open.is_empty())

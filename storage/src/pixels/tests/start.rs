@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::*;
 use crate::engine::Batch;
+use crate::pixels::index::{expected_bytes, watermark};
 use crate::pixels::pack::{LOOKS, OPENED};
 
 /// A pack holds one object.
@@ -193,4 +194,18 @@ fn asking_whether_the_sums_are_ready_does_not_count_all_packs() {
     assert_eq!(young, old);
     let (directory, engine) = filled(4);
     assert!(internal::has_savings(&start(directory.path(), &engine).store));
+}
+
+#[test]
+fn a_pack_whose_watermark_met_a_full_disk_stays_unfinished() {
+    let (directory, engine) = filled(2);
+    let rig = start(directory.path(), &engine);
+    rig.put(&object(3), b"");
+    engine.set_full(true);
+    assert!(rig.store.store_and_wait(&object(4), b"").is_err());
+    engine.set_full(false);
+    rig.put(&object(4), b"");
+    drop(rig);
+    drop(start(directory.path(), &engine));
+    assert_eq!(watermark(&engine, 3).unwrap(), expected_bytes(&engine, 3).unwrap());
 }
