@@ -13,26 +13,29 @@ pub struct Census {
     /// The packs with a file when the pass began, ascending.
     local: Vec<u64>,
     evicted: Vec<u64>,
+    /// The packs with notes of damage when the pass began, ascending.
+    noted: Vec<u64>,
     next: u64,
     space: Space,
 }
 
 impl Census {
-    /// First verifies the packs in which a backup has found damage.
     pub fn begin(store: &PixelStore) -> Result<Self, StoreError> {
         let packs = &store.core.packs;
-        for pack in packs.take_suspects()? {
-            store.verify_pack(pack)?;
-        }
         store.core.count_totals()?;
-        Ok(Self { local: packs.list()?, evicted: packs.list_evicted()?, next: 0, space: Space::default() })
+        let noted = damages::noted_packs(store.core.engine.as_ref())?;
+        Ok(Self { local: packs.list()?, evicted: packs.list_evicted()?, noted, next: 0, space: Space::default() })
     }
 
     /// Looks at the next packs. After the last it returns the sums, which [`PixelStore::space`] gives from then on.
+    ///
+    /// First verifies the packs in which a backup has found damage: they must not wait for a long pass to end.
     pub fn step(&mut self, store: &PixelStore) -> Result<Option<Space>, StoreError> {
+        for pack in store.core.packs.take_suspects()? {
+            store.verify_pack(pack)?;
+        }
         let view = store.core.engine.as_ref();
         let page = index::packs_from(view, self.next)?;
-        let noted = damages::noted_packs(view)?;
         let has_pending = store.has_pending()?;
         for (&pack, &expected) in &page.expected {
             let is_absent = has_pending && !store.core.packs.exists(pack);
@@ -48,7 +51,7 @@ impl Census {
             self.space.local_packs += 1;
             self.space.local_bytes += bytes;
             let is_short = bytes < expected && !index::is_written_off(view, pack, &(bytes..expected))?;
-            let was_short = noted.binary_search(&pack).is_ok()
+            let was_short = self.noted.binary_search(&pack).is_ok()
                 && damages::notes_of(view, pack)?.iter().any(|note| note.what == DamageKind::PackShortened);
             if is_short != was_short {
                 store.check_pack(pack, false)?;

@@ -209,3 +209,15 @@ fn a_pack_whose_watermark_met_a_full_disk_stays_unfinished() {
     drop(start(directory.path(), &engine));
     assert_eq!(watermark(&engine, 3).unwrap(), expected_bytes(&engine, 3).unwrap());
 }
+
+#[test]
+fn a_suspect_pack_does_not_wait_for_the_next_census() {
+    let (directory, engine) = filled(8);
+    let rig = start(directory.path(), &engine);
+    let mut census = internal::Census::begin(&rig.store).unwrap();
+    assert_eq!(census.step(&rig.store), Ok(None));
+    shorten(directory.path(), 2);
+    rig.store.core.packs.suspect(2);
+    census.step(&rig.store).unwrap();
+    assert_eq!(shortened_packs(&rig.store), [2].into());
+}
