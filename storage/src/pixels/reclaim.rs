@@ -140,9 +140,13 @@ impl PixelStore {
         let ticket = {
             let (_turn, mut batch, mut tallies) = (self.core.changing_index(), Batch::new(), TallyChanges::default());
             self.core.put_removed(&mut batch, &mut tallies, pack)?;
-            self.core.settlement().put_watermarks(&mut batch);
+            let mut settlement = self.core.settlement();
+            let moved = settlement.moved_packs();
+            settlement.put_watermarks(&mut batch);
+            drop(settlement);
             batch.put(index::OBJECTS, restored::mark(restored::COMPACTING, pack), []);
-            self.core.submit_tallied(batch, tallies)?
+            // If their watermarks are lost with the batch, the next start must write them.
+            self.core.submit_tallied(batch, tallies).inspect_err(|_| self.core.checkpoints().unscanned.extend(moved))?
         };
         // The index that names the copies must outlive the pack that it named before.
         wait_durable(self.core.engine.as_ref(), ticket)?;
