@@ -101,9 +101,30 @@ impl Arrival {
         format!("{}-{}", self.received_ms, hex::encode(self.id))
     }
 
-    pub fn from_cursor(cursor: &str) -> Option<Self> {
+    fn from_cursor(cursor: &str) -> Option<Self> {
         let (received_ms, id) = cursor.split_once('-')?;
         Some(Self { received_ms: received_ms.parse().ok()?, id: hex::decode(id).ok()?.try_into().ok()? })
+    }
+}
+
+/// Where a page begins.
+#[derive(Clone, Copy)]
+pub enum Start {
+    After(Arrival),
+    /// After this many visible messages.
+    Offset(usize),
+}
+
+impl Start {
+    pub const FIRST: Self = Self::Offset(0);
+
+    /// A cursor of an earlier release is an offset. If anchors follow it, its reader may have settled earlier messages,
+    /// so the list starts again and none is skipped.
+    pub fn from_cursor(cursor: &str) -> Option<Self> {
+        match cursor.split_once('.') {
+            Some((offset, _anchors)) => offset.parse::<usize>().ok().map(|_| Self::FIRST),
+            None => cursor.parse().ok().map(Self::Offset).or_else(|| Arrival::from_cursor(cursor).map(Self::After)),
+        }
     }
 }
 
@@ -158,13 +179,20 @@ impl KeptMessages {
         locked(&self.summaries).by_arrival.values().cloned().collect()
     }
 
-    /// The first `limit` visible messages after a place. `is_visible` runs without the lock, so it may read the store.
-    pub fn page(&self, after: Option<Arrival>, limit: usize, is_visible: impl Fn(&Kept) -> bool) -> KeptPage {
+    /// The first `limit` visible messages from `start`. `is_visible` runs without the lock, so it may read the store.
+    pub fn page(&self, start: Start, limit: usize, is_visible: impl Fn(&Kept) -> bool) -> KeptPage {
         let mut messages: Vec<Arc<Kept>> = Vec::new();
-        let mut passed = after;
+        let (mut passed, mut to_skip) = match start {
+            Start::After(arrival) => (Some(arrival), 0),
+            Start::Offset(offset) => (None, offset),
+        };
         while let Some(kept) = self.first_after(passed) {
             passed = Some(Arrival::of(&kept));
             if !is_visible(&kept) {
+                continue;
+            }
+            if to_skip > 0 {
+                to_skip -= 1;
                 continue;
             }
             if messages.len() == limit {
@@ -348,7 +376,7 @@ mod tests {
                 true
             };
             let middle = Arrival::of(&messages.all()[usize::from(count / 2)]);
-            assert_eq!(messages.page(Some(middle), 5, is_visible).messages.len(), 5);
+            assert_eq!(messages.page(Start::After(middle), 5, is_visible).messages.len(), 5);
             assert_eq!(visits.get(), 6, "of {count}");
         }
     }
@@ -357,20 +385,31 @@ mod tests {
     fn pages_skip_no_visible_message_while_earlier_ones_are_settled() {
         let messages = rejected(7);
         let mut pages = Vec::new();
-        let mut after = None;
+        let mut start = Start::FIRST;
         loop {
-            let page = messages.page(after, 3, |kept| kept.control_id != "2");
+            let page = messages.page(start, 3, |kept| kept.control_id != "2");
             pages.push(String::from_iter(page.messages.iter().map(|kept| kept.control_id.as_str())));
             for kept in &page.messages {
                 messages.remove(&kept.id).expect("removed");
             }
             let Some(next) = page.next else { break };
-            after = Some(Arrival::from_cursor(&next.to_cursor()).expect("a cursor"));
+            start = Start::from_cursor(&next.to_cursor()).expect("a cursor");
         }
         assert_eq!(pages, ["103", "546"]);
         assert_eq!(messages.all().len(), 1);
-        for cursor in ["", "7", "7-", "7-00", "x-0000000000000000"] {
-            assert!(Arrival::from_cursor(cursor).is_none(), "{cursor}");
+        for cursor in ["", "x.7", "7-", "7-00", "x-0000000000000000"] {
+            assert!(Start::from_cursor(cursor).is_none(), "{cursor}");
+        }
+    }
+
+    #[test]
+    fn a_cursor_of_an_earlier_release_skips_no_message() {
+        let messages = rejected(7);
+        for (cursor, expected) in [("0", "103"), ("3", "546"), ("9", ""), ("3.0123456789ab.ba9876543210", "103")] {
+            let start = Start::from_cursor(cursor).expect("a cursor");
+            let page = messages.page(start, 3, |kept| kept.control_id != "2");
+            let listed = String::from_iter(page.messages.iter().map(|kept| kept.control_id.as_str()));
+            assert_eq!(listed, expected, "{cursor}");
         }
     }
 

@@ -16,7 +16,7 @@ use tessera_site::features::orders;
 use tessera_site::{Caller, message};
 
 use super::intake::{self, Outcome};
-use super::kept::{Arrival, Kept, KeptId, State, split_cause};
+use super::kept::{Arrival, Kept, KeptId, Start, State, split_cause};
 use super::rows::refused::{self, Posted};
 use super::{Gateway, Sender};
 
@@ -242,11 +242,11 @@ pub async fn list(gateway: &Gateway, caller: &Caller) -> Result<Vec<Hl7Message>>
 
 /// A page of the same with each message's identifiers, so the audit trail names the page's patients.
 pub async fn page_with_patients(gateway: &Gateway, caller: &Caller, window: &Window) -> Result<Page<KeptMessageView>> {
-    let parse = |cursor: &str| Arrival::from_cursor(cursor).ok_or_else(|| Error::invalid("cursor", "invalid cursor"));
-    let after = window.cursor.as_deref().map(parse).transpose()?;
+    let parse = |cursor: &str| Start::from_cursor(cursor).ok_or_else(|| Error::invalid("cursor", "invalid cursor"));
+    let start = window.cursor.as_deref().map_or(Ok(Start::FIRST), parse)?;
     let audit = &gateway.site.users.audit;
     audit.record_access(caller, Action::Search, Concerning::Nobody, "HL7 messages".into()).await?;
-    let page = gateway.kept.page(after, window.limit, |kept| may_see(gateway, caller, kept));
+    let page = gateway.kept.page(start, window.limit, |kept| may_see(gateway, caller, kept));
     let mut items = Vec::new();
     let mut shown = Vec::new();
     for kept in page.messages {
