@@ -1,15 +1,19 @@
 //! A reader's request costs a page, and the pool's shared order follows every change.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use tessera_consensus::wire::encode;
+use tessera_federation::wire::v2::Message;
+use tessera_federation::{ConsultationId, MessageId};
 use tessera_storage::engine::Batch;
 
 use super::Alliance;
 use crate::catalogue::algorithms::{Job, Task, Verdict, put_job};
 use crate::catalogue::{self, StudyRecord};
-use crate::features::consultation::Case;
-use crate::tests::harness::{B, CLINIC};
+use crate::features::consultation::{Case, PRIORITIES};
+use crate::tests::harness::{B, CLINIC, SECOND_MS};
 
 const SIZES: [u32; 2] = [3, 9];
 
@@ -95,4 +99,38 @@ fn a_case_loses_its_place_with_a_rejection_or_with_another_patient() {
     catalogue::put_study(&mut batch, &renamed);
     alliance[CLINIC].base.catalogue.submit(batch).unwrap();
     assert_eq!(first(), ids[0]);
+}
+
+#[test]
+fn a_case_loses_its_place_when_an_empty_list_replaces_an_expired_one() {
+    let (alliance, ids) = Alliance::with_pool(2);
+    let triage = &alliance.at(B).triage;
+    let first = || triage.sorted_pool(&alliance[B].site_id())[0].id().to_string();
+    let receive = |list: BTreeSet<ConsultationId>| {
+        let message = Message {
+            id: MessageId::from_bytes([7; 16]),
+            from: alliance[CLINIC].site_id(),
+            to: alliance[B].site_id(),
+            topic: PRIORITIES,
+            body: encode(&list),
+        };
+        assert!(triage.take_priorities(&message).is_ok());
+    };
+    receive(BTreeSet::from([alliance.seen_by("doctor", &ids[1]).id()]));
+    assert_eq!(first(), ids[1]);
+    alliance.executor.advance(3_601 * SECOND_MS);
+    receive(BTreeSet::new());
+    assert_eq!(first(), ids[0]);
+}
+
+#[test]
+fn counting_the_pool_reads_no_case() {
+    let [small, large] = SIZES.map(|size| {
+        let (alliance, _) = Alliance::with_pool(size);
+        let (service, caller) = alliance.user("resident");
+        let before = alliance[B].host.disk.reads();
+        assert_eq!(service.pooled_count(&caller).unwrap(), size as usize);
+        alliance[B].host.disk.reads() - before
+    });
+    assert_eq!(small, large);
 }

@@ -88,11 +88,12 @@ impl Triage {
         }
     }
 
-    /// The owners and providers whose received lists have not expired.
+    /// The owners and providers whose received lists put a case first. An empty list is left out, because nothing
+    /// announces it when it replaces an expired one.
     pub(super) fn lists_in_force(&self) -> Vec<Parties> {
         let now = self.runtime.monotonic();
         let received = lock(&self.received);
-        let in_force = received.iter().filter(|(_, (_, at))| now.since(*at) < KEPT_MS);
+        let in_force = received.iter().filter(|(_, (list, at))| !list.0.is_empty() && now.since(*at) < KEPT_MS);
         in_force.map(|(parties, _)| parties.clone()).collect()
     }
 
