@@ -44,6 +44,7 @@ use crate::features::orders::ReportSubject;
 pub use crate::features::orders::authorship::{Answer, Author, Limit, NewAnswers, Save};
 pub use crate::features::orders::conditions::conditions_of;
 pub use crate::features::orders::order::awaits_first_check;
+pub use crate::features::orders::patients::DescribedPatient;
 pub use crate::features::patients::child_ages::{AgeOutcome, StatedAge};
 pub use crate::features::policy::kinds::DocumentKind;
 pub use crate::features::policy::revisions::{Edit, Revision, Revisions};
@@ -192,6 +193,18 @@ pub fn referral_gist(site: &Site, caller: &Caller, referral: &Referral) -> Resul
 pub fn follow_up_gists(site: &Site, caller: &Caller, listed: &Listed) -> Result<FollowUpGists<RowGist>> {
     let cases = &site.exchange.consultations.cases;
     site.exchange.follow_ups.gists(listed, |study| cases.study_gist(caller, study, &*site.feeds.follow_up.images))
+}
+
+/// The caller's patients of today, each with its [`patient_gist`], and whether there are more.
+pub async fn todays_patients_with_gists(
+    site: &Site,
+    caller: &Caller,
+) -> Result<(Vec<DescribedPatient<Option<StudyGist>>>, bool)> {
+    let follow_up = &site.feeds.follow_up;
+    let cases = site.exchange.consultations.cases.clone();
+    let images = follow_up.images.clone();
+    let clinician = caller.clone();
+    follow_up.describe_todays_patients(caller, move |studies| cases.gravest_gist(&clinician, studies, &*images)).await
 }
 
 pub fn referral_waits_for(site: &Site, caller: &Caller, referral: &Referral) -> Result<bool> {

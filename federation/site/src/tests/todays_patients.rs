@@ -1,4 +1,4 @@
-//! Which changes make a console read today's patients again.
+//! Which changes make a console read today's patients again, and what reading them costs.
 
 use futures::FutureExt;
 use tessera_policy::ConsentId;
@@ -8,6 +8,7 @@ use super::previews::prefetch;
 use crate::catalogue::Description;
 use crate::features::consoles::{Topic, Watch};
 use crate::features::encounters::OpenEncounter;
+use crate::internal::todays_patients_with_gists;
 
 /// Longer than the pause between two announcements of access changes.
 const PAUSE_MS: u64 = 26 * SECOND_MS;
@@ -86,4 +87,34 @@ fn a_revocation_at_either_hospital_wakes_a_list_with_a_name_from_a_copy() {
         assert!(wakes(&world, || _ = world.revoke(revoked_at, consent, None).unwrap()), "at {revoked_at}");
         assert_eq!(list(&world), [false]);
     }
+}
+
+#[test]
+fn a_row_reads_its_patients_earlier_studies_once() {
+    let [few, many] = [2, 10].map(|count: u32| {
+        let world = World::with_study();
+        let node = &world[B];
+        for number in 0..count {
+            let study = image_of(&format!("1.8.{number}"), "TRIAL", "P0");
+            node.store_quiet(Description { study_date: "20010101".into(), ..study });
+        }
+        node.load_rows(&["TRIAL,P0,resident,11010519491231002X"]);
+        visit(&world, "hospital:TRIAL/P0".into());
+        world.commit_times(2);
+        let caller = node.physician();
+        let reads_of = |work: &dyn Fn()| {
+            // The first run fills the caches and writes the audit record.
+            work();
+            let before = node.host.disk.reads();
+            work();
+            node.host.disk.reads() - before
+        };
+        let input = &node.identity.input;
+        let aliases = input.aliases(&identifier("hospital:TRIAL/P0")).unwrap();
+        let one_pass =
+            reads_of(&|| assert_eq!(input.identities.studies_under(&aliases).unwrap().len(), count as usize));
+        let request = reads_of(&|| assert_eq!(ok(todays_patients_with_gists(node, &caller)).0.len(), 1));
+        request - one_pass
+    });
+    assert_eq!(few, many);
 }

@@ -11,7 +11,7 @@ use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_policy::{Demographics, Identifier, Role, Sex};
 use tessera_site::catalogue::{Description, summary};
-use tessera_site::internal::{StudyGist, patient_gist};
+use tessera_site::internal::{DescribedPatient, StudyGist, todays_patients_with_gists};
 
 use super::Operations;
 
@@ -67,30 +67,27 @@ impl Operations {
         Ok(())
     }
 
-    fn recent_results(&self, patients: &[Identifier]) -> Result<BTreeMap<String, RecentResult>> {
-        let mut results = BTreeMap::new();
-        for patient in patients {
-            let Some(found) = self.answer(patient_gist(&self.site, &self.caller(), patient))? else { continue };
-            results.insert(patient.reveal_command_form(), recent_result(found));
-        }
-        Ok(results)
-    }
-
     pub(crate) async fn todays_rows(&self) -> Result<TodaysPatientsView> {
-        let (patients, truncated) = self.answer(self.site.feeds.follow_up.todays_patients(&self.caller()).await)?;
+        let (rows, truncated) = self.answer(todays_patients_with_gists(&self.site, &self.caller()).await)?;
         let this = self.clone();
-        let identifiers = Vec::from_iter(patients.iter().map(|listed| listed.patient.clone()));
-        let read = move || (this.recent_results(&identifiers), this.patients_with_lost_report(&identifiers));
-        let (results, lost_reports) = spawn_blocking(read).await?;
-        let patients = patients.into_iter().map(|it| TodaysPatient {
-            patient: it.patient.reveal_command_form(),
-            person: details_shown(&it.details),
-            time: rfc3339(it.at.0),
-            orders: it.orders,
-            awaits_decision: it.awaits_decision,
-        });
-        let list = TodaysPatients { patients: patients.collect(), truncated };
-        Ok(TodaysPatientsView { list, lost_reports: lost_reports?, results: results? })
+        let identifiers = Vec::from_iter(rows.iter().map(|row| row.listed.patient.clone()));
+        let lost_reports = spawn_blocking(move || this.patients_with_lost_report(&identifiers)).await??;
+        let mut patients = Vec::new();
+        let mut results = BTreeMap::new();
+        for DescribedPatient { listed, description, .. } in rows {
+            let patient = listed.patient.reveal_command_form();
+            if let Some(found) = description {
+                results.insert(patient.clone(), recent_result(found));
+            }
+            patients.push(TodaysPatient {
+                patient,
+                person: details_shown(&listed.details),
+                time: rfc3339(listed.at.0),
+                orders: listed.orders,
+                awaits_decision: listed.awaits_decision,
+            });
+        }
+        Ok(TodaysPatientsView { list: TodaysPatients { patients, truncated }, lost_reports, results })
     }
 }
 

@@ -138,6 +138,15 @@ impl Audit {
         if self.config.hides_sites_from(caller) { Ok(vec![patient.clone()]) } else { self.input.aliases(patient) }
     }
 
+    /// Stands for [`Concerning::Local`] at the caller's site, where the patient's aliases are already resolved.
+    pub(crate) fn with_resolved(&self, caller: &Caller, patient: &Identifier, aliases: &[Identifier]) -> Concerning {
+        if self.config.hides_sites_from(caller) {
+            Concerning::Local(caller.site.clone(), patient.clone())
+        } else {
+            Concerning::Identifiers(aliases.to_vec())
+        }
+    }
+
     /// The patient ID comes first, even if it is a placeholder under which nothing is registered.
     pub(super) fn of_study(&self, study: &StudyRecord) -> Vec<Identifier> {
         let resolved =

@@ -12,7 +12,9 @@ impl PatientInput {
     /// A typed identifier, what it stands for, and what the crosswalk pairs with those.
     pub fn aliases(&self, typed: &Identifier) -> Result<Vec<Identifier>> {
         let mut all = self.meanings(typed)?;
-        all.push(typed.clone());
+        if !all.contains(typed) {
+            all.push(typed.clone());
+        }
         for identifier in all.clone() {
             all.extend(self.identities.supported_pairs(&identifier)?);
         }

@@ -161,7 +161,7 @@ impl PatientInput {
         // An issuer that is another site's ID means that site, even if images that it issued were imported here.
         let site = typed.issuer().as_str().to_ascii_lowercase().parse().ok();
         let names_a_site = site.map_or(Ok(false), |site| self.ledger.knows_site(&site))?;
-        let has_studies = !self.identities.studies_of(&scoped)?.is_empty();
+        let has_studies = self.identities.each_study_of(&scoped)?.next().transpose()?.is_some();
         Ok(match (has_studies, names_a_site) {
             (true, false) => vec![scoped],
             (false, _) if !self.identities.rows.of(&scoped)?.is_empty() => vec![typed.clone(), scoped],

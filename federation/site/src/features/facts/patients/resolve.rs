@@ -160,18 +160,23 @@ impl Identities {
 
     /// This archive's studies with a local patient ID, as the ledger names it.
     pub(crate) fn studies_of(&self, local: &Identifier) -> Result<Vec<StudyRecord>> {
-        if local.kind().is_person_wide() {
-            return Ok(Vec::new());
-        }
+        self.each_study_of(local)?.collect()
+    }
+
+    /// The same, each read only when it is needed.
+    pub(super) fn each_study_of(&self, local: &Identifier) -> Result<impl Iterator<Item = Result<StudyRecord>>> {
         let view = self.catalogue.view();
-        let patient = LocalPatient::of(&self.issuers.in_images(view, local.issuer())?, local.reveal());
-        let has_issuer =
-            |study: &StudyRecord| self.issuers.of_study(&study.site, &study.patient.issuer) == *local.issuer();
-        let mut studies = Vec::new();
-        for uid in catalogue::studies_of(view, &patient, STUDIES_MAX)? {
-            studies.extend(catalogue::study(view, &uid)?.filter(has_issuer));
-        }
-        Ok(studies)
+        let uids = if local.kind().is_person_wide() {
+            Vec::new()
+        } else {
+            let patient = LocalPatient::of(&self.issuers.in_images(view, local.issuer())?, local.reveal());
+            catalogue::studies_of(view, &patient, STUDIES_MAX)?
+        };
+        let read = move |uid: &str| -> Result<Option<StudyRecord>> {
+            let study = catalogue::study(view, uid)?;
+            Ok(study.filter(|study| self.issuers.of_study(&study.site, &study.patient.issuer) == *local.issuer()))
+        };
+        Ok(uids.into_iter().filter_map(move |uid| read(&uid).transpose()))
     }
 
     /// Whether a row links `local` to `other` and the images bear it out: some study agrees, or no identified patient
@@ -189,14 +194,31 @@ impl Identities {
         if !is_stated && !by_rows.stopped.contains(&UnlinkedReason::Newborn) {
             return Ok(false);
         }
-        let mut studies = self.studies_in(filing, local)?;
-        studies.retain(|study| !summary::demographics(&study.description).is_unidentified());
-        for study in &studies {
-            if self.links_of(study)?.linked.contains(other) {
-                return Ok(true);
+        let verdict = match filing {
+            Filing::Current => self.studies_link(self.each_study_of(local)?, other)?,
+            Filing::After(_) => self.studies_link(self.studies_in(filing, local)?.into_iter().map(Ok), other)?,
+        };
+        Ok(verdict.unwrap_or(is_stated))
+    }
+
+    /// Whether any of these studies is linked to `other`. `None` if none of them is of an identified patient.
+    fn studies_link(
+        &self,
+        studies: impl Iterator<Item = Result<StudyRecord>>,
+        other: &Identifier,
+    ) -> Result<Option<bool>> {
+        let mut verdict = None;
+        for study in studies {
+            let study = study?;
+            if summary::demographics(&study.description).is_unidentified() {
+                continue;
             }
+            if self.links_of(&study)?.linked.contains(other) {
+                return Ok(Some(true));
+            }
+            verdict = Some(false);
         }
-        Ok(is_stated && studies.is_empty())
+        Ok(verdict)
     }
 
     /// The identifiers that rows pair with `identifier`, and whether each pairing is supported.

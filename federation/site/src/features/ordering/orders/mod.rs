@@ -20,7 +20,7 @@ mod follow_up;
 mod grounds;
 pub(crate) mod order;
 mod overtaken;
-mod patients;
+pub(crate) mod patients;
 mod plan;
 mod reception;
 mod rechecks;

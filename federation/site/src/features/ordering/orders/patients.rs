@@ -15,8 +15,7 @@ use tessera_policy::{Demographics, Identifier};
 use super::book::List;
 use super::service::is_open;
 use super::{OrderFollowUp, OrderState, Orders};
-use crate::catalogue::{copies, summary};
-use crate::features::audit::Concerning;
+use crate::catalogue::{StudyRecord, copies, summary};
 use crate::{Caller, Result};
 
 const PATIENTS_MAX: usize = 200;
@@ -30,6 +29,20 @@ pub struct TodaysPatient {
     pub awaits_decision: bool,
 }
 
+/// One of today's patients, with what was made of their studies.
+pub struct DescribedPatient<T> {
+    pub listed: TodaysPatient,
+    pub description: T,
+    aliases: Vec<Identifier>,
+}
+
+/// What this site has under a patient's aliases. A request reads it once.
+struct Holdings {
+    /// The patient's own identifier first, and no placeholder.
+    aliases: Vec<Identifier>,
+    studies: Vec<StudyRecord>,
+}
+
 /// An encounter, or an order with its text.
 type Contact = (UnixMillis, Identifier, Option<String>);
 
@@ -37,23 +50,24 @@ impl Orders {
     /// Who a patient is by this site's open orders, crosswalk and studies, or else by the resident ID number. The
     /// operation that shows it authorises and audits that.
     pub fn patient_details(&self, caller: &Caller, patient: &Identifier) -> Result<Demographics> {
-        self.details_under(caller, patient, self.input.aliases(patient)?)
+        self.details_from(caller, patient, &self.holdings(patient, self.input.aliases(patient)?)?)
     }
 
-    fn details_under(
-        &self,
-        caller: &Caller,
-        patient: &Identifier,
-        mut aliases: Vec<Identifier>,
-    ) -> Result<Demographics> {
+    fn holdings(&self, patient: &Identifier, mut aliases: Vec<Identifier>) -> Result<Holdings> {
         // Strangers share a placeholder.
         aliases.retain(|it| it.defect().is_none());
         aliases.sort_by_key(|it| it != patient);
-        let mut orders = self.book.of_patient(&aliases);
+        let studies = self.input.identities.studies_under(&aliases)?;
+        Ok(Holdings { aliases, studies })
+    }
+
+    fn details_from(&self, caller: &Caller, patient: &Identifier, holdings: &Holdings) -> Result<Demographics> {
+        let Holdings { aliases, studies } = holdings;
+        let mut orders = self.book.of_patient(aliases);
         orders.retain(|it| is_open(it) && it.site == caller.site);
         orders.sort_by_key(|it| Reverse(it.placed));
         let mut all = Vec::from_iter(orders.iter().map(|it| it.details.patient.demographics()));
-        all.extend(self.input.statements(caller, &aliases)?);
+        all.extend(self.input.statements_with(caller, aliases, studies)?);
         let numbers = aliases.iter().filter_map(Identifier::resident_facts);
         all.extend(numbers.map(|it| Demographics::new(None, Some(it.sex()), Some(it.birth_date()))));
         all.sort_by_key(Demographics::is_unidentified);
@@ -74,24 +88,36 @@ fn completed(known: Demographics, other: &Demographics) -> Demographics {
 impl OrderFollowUp {
     /// The patients of the caller's open encounters and of today's orders, the latest first, and whether there are more.
     pub async fn todays_patients(self: &Arc<Self>, caller: &Caller) -> Result<(Vec<TodaysPatient>, bool)> {
-        let (this, clinician) = (self.clone(), caller.clone());
+        let (patients, has_more) = self.describe_todays_patients(caller, |_| Ok(())).await?;
+        Ok((patients.into_iter().map(|patient| patient.listed).collect(), has_more))
+    }
+
+    /// The same, where `describe` gets each patient's studies at all of the node's sites. It may block.
+    pub(crate) async fn describe_todays_patients<T: Send + 'static>(
+        self: &Arc<Self>,
+        caller: &Caller,
+        describe: impl Fn(Vec<StudyRecord>) -> Result<T> + Send + 'static,
+    ) -> Result<(Vec<DescribedPatient<T>>, bool)> {
+        let this = self.clone();
+        let clinician = caller.clone();
         let list = move || -> Result<_> {
-            let (mut patients, has_more) = this.list_patients(&clinician)?;
+            let (mut patients, has_more) = this.list_patients(&clinician, describe)?;
             this.name_from_copies(&clinician, &mut patients)?;
             Ok((patients, has_more))
         };
         let (patients, has_more) = self.orders.runtime.offload(list).await?;
-        let about = patients.iter().map(|it| Concerning::Local(caller.site.clone(), it.patient.clone())).collect();
-        self.orders.audit.record_listed(caller, "patients of today", about).await?;
+        let audit = &self.orders.audit;
+        let about = patients.iter().map(|row| audit.with_resolved(caller, &row.listed.patient, &row.aliases)).collect();
+        audit.record_listed(caller, "patients of today", about).await?;
         Ok((patients, has_more))
     }
 
     /// A patient whom this site cannot name is named by a copy that the caller may open and that contradicts nothing.
-    fn name_from_copies(&self, caller: &Caller, patients: &mut [TodaysPatient]) -> Result<()> {
+    fn name_from_copies<T>(&self, caller: &Caller, patients: &mut [DescribedPatient<T>]) -> Result<()> {
         let (working, mut unnamed) = (&self.retrieval.copies, BTreeMap::<Identifier, usize>::new());
-        for (row, it) in patients.iter().enumerate().filter(|(_, it)| it.details.name().is_none()) {
-            let aliases = self.orders.input.aliases(&it.patient)?;
-            unnamed.extend(aliases.iter().filter(|id| id.defect().is_none()).map(|id| (id.unified(), row)));
+        for (row, patient) in patients.iter().enumerate().filter(|(_, patient)| patient.listed.details.name().is_none())
+        {
+            unnamed.extend(patient.aliases.iter().filter(|id| id.defect().is_none()).map(|id| (id.unified(), row)));
         }
         if unnamed.is_empty() {
             return Ok(());
@@ -109,7 +135,7 @@ impl OrderFollowUp {
             for row in
                 working.origins.fetchers.identifiers(&copy.id)?.iter().filter_map(|id| unnamed.get(&id.unified()))
             {
-                let details = &mut patients[*row].details;
+                let details = &mut patients[*row].listed.details;
                 if details.name().is_none() && matches!(working.why_closed_to(caller, &copy, None), Ok(None)) {
                     *details = completed(details.clone(), &summary::demographics(&copy.study.description));
                 }
@@ -142,8 +168,13 @@ impl OrderFollowUp {
         Ok(waiting.collect::<Result<Vec<_>>>()?.contains(&true))
     }
 
-    fn list_patients(&self, caller: &Caller) -> Result<(Vec<TodaysPatient>, bool)> {
-        let (mut patients, mut rows) = (Vec::<TodaysPatient>::new(), BTreeMap::<Identifier, usize>::new());
+    fn list_patients<T>(
+        &self,
+        caller: &Caller,
+        describe: impl Fn(Vec<StudyRecord>) -> Result<T>,
+    ) -> Result<(Vec<DescribedPatient<T>>, bool)> {
+        let mut patients = Vec::<DescribedPatient<T>>::new();
+        let mut rows = BTreeMap::<Identifier, usize>::new();
         let mut resolved = BTreeMap::<Identifier, Vec<Identifier>>::new();
         for (at, patient, order) in self.contacts(caller)? {
             let aliases = match resolved.entry(patient.clone()) {
@@ -155,12 +186,15 @@ impl OrderFollowUp {
                 return Ok((patients, true));
             }
             if row == patients.len() {
-                let details = self.orders.details_under(caller, &patient, aliases.clone())?;
+                let holdings = self.orders.holdings(&patient, aliases.clone())?;
+                let details = self.orders.details_from(caller, &patient, &holdings)?;
                 let awaits_decision = self.awaits_decision(caller, &patient, &aliases)?;
-                patients.push(TodaysPatient { patient, details, at, orders: Vec::new(), awaits_decision });
+                let listed = TodaysPatient { patient, details, at, orders: Vec::new(), awaits_decision };
+                let description = describe(holdings.studies)?;
+                patients.push(DescribedPatient { listed, description, aliases: aliases.clone() });
             }
             rows.extend(aliases.into_iter().map(|it| (it, row)));
-            patients[row].orders.extend(order.filter(|it| !it.is_empty()));
+            patients[row].listed.orders.extend(order.filter(|it| !it.is_empty()));
         }
         Ok((patients, false))
     }

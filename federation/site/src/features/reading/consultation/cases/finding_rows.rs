@@ -42,18 +42,18 @@ impl Cases {
         Ok(former)
     }
 
-    /// The results of the recent studies that the caller's site has made of a patient, the newest first. It blocks.
+    /// The results of those studies that the caller's site has made recently, the newest first. It blocks.
     pub(super) fn recent_gists(
         &self,
         caller: &Caller,
-        patient: &Identifier,
+        studies: Vec<StudyRecord>,
         images: &dyn Images,
     ) -> Result<Vec<StudyGist>> {
         if !may_read_gists(caller) || self.accounts.is_restricted() {
             return Ok(Vec::new());
         }
         let mut results = Vec::new();
-        for study in self.recent_studies(caller, patient)? {
+        for study in self.recent_studies(caller, studies)? {
             let Some(mut gist) = self.study_gist(caller, &study.description.study, images)? else { continue };
             let former = self.former_patients(caller, &study)?;
             for label in &mut gist.critical {
@@ -71,7 +71,7 @@ impl Cases {
         patient: &Identifier,
         images: &dyn Images,
     ) -> Result<Vec<StudyGist>> {
-        let mut results = self.recent_gists(caller, patient, images)?;
+        let mut results = self.recent_gists(caller, self.patients_studies(caller, patient)?, images)?;
         results.retain(|result| !result.gist.critical.is_empty());
         for result in &mut results {
             result.gist.report = None;

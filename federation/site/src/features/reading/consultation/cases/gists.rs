@@ -199,18 +199,34 @@ impl Cases {
         patient: &Identifier,
         images: &dyn Images,
     ) -> Result<Option<StudyGist>> {
-        let results = self.recent_gists(caller, patient, images)?;
+        self.gravest_gist(caller, self.patients_studies(caller, patient)?, images)
+    }
+
+    /// The same, where the patient's studies are already read.
+    pub(crate) fn gravest_gist(
+        &self,
+        caller: &Caller,
+        studies: Vec<StudyRecord>,
+        images: &dyn Images,
+    ) -> Result<Option<StudyGist>> {
+        let results = self.recent_gists(caller, studies, images)?;
         Ok(results.into_iter().min_by_key(|result| result.gist.gravity()))
     }
 
-    /// The newest first.
-    pub(super) fn recent_studies(&self, caller: &Caller, patient: &Identifier) -> Result<Vec<StudyRecord>> {
-        let orders = &self.laboratory.orders;
-        let today = self.writer.standards.today()?;
+    pub(super) fn patients_studies(&self, caller: &Caller, patient: &Identifier) -> Result<Vec<StudyRecord>> {
         let mut aliases = self.holder.validity.input.aliases(patient)?;
         // Strangers share a placeholder.
         aliases.retain(|alias| alias.defect().is_none());
-        let mut studies = orders.studies_of(&caller.site, &aliases)?;
+        self.laboratory.orders.studies_of(&caller.site, &aliases)
+    }
+
+    /// Those that the caller's site has made recently, the newest first.
+    pub(super) fn recent_studies(&self, caller: &Caller, mut studies: Vec<StudyRecord>) -> Result<Vec<StudyRecord>> {
+        studies.retain(|study| study.site == caller.site.as_str());
+        if studies.is_empty() {
+            return Ok(studies);
+        }
+        let today = self.writer.standards.today()?;
         studies.retain(|study| {
             Day::parse(&study.description.study_date).is_some_and(|day| today.since(day) <= RECENT_DAYS)
         });
