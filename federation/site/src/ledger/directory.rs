@@ -103,8 +103,27 @@ impl Ledger {
     pub fn nodes_of(&self, site: &SiteId) -> Result<Vec<NodeRecord>> {
         let mut nodes = kernel::nodes(self.state())?;
         nodes.retain(|node| node.is_active() && node.represents(site));
-        nodes.sort_by_key(|it| Reverse((it.all_sites().count(), self.replica.genesis().joins.contains(&it.join))));
+        self.sort_by_precedence(&mut nodes);
         Ok(nodes)
+    }
+
+    /// [`Self::node_of`] for every site, from one read of the nodes.
+    pub(crate) fn first_nodes(&self) -> Result<BTreeMap<SiteId, NodeId>> {
+        let mut nodes = kernel::nodes(self.state())?;
+        nodes.retain(|node| node.is_active());
+        self.sort_by_precedence(&mut nodes);
+        let mut first = BTreeMap::new();
+        for node in &nodes {
+            for site in node.sites() {
+                first.entry(site.id.clone()).or_insert_with(|| node.join.node_id());
+            }
+        }
+        Ok(first)
+    }
+
+    fn sort_by_precedence(&self, nodes: &mut [NodeRecord]) {
+        let founders = &self.replica.genesis().joins;
+        nodes.sort_by_key(|node| Reverse((node.all_sites().count(), founders.contains(&node.join))));
     }
 
     /// The sites of all active nodes but observers, by ID, with the directory's names.

@@ -52,6 +52,8 @@ use crate::idleness::Busy;
 pub struct Store {
     pub(crate) journal: journal::Journal,
     pub(crate) wakeups: wakeups::Wakeups,
+    /// Fires when something is exchanged with another node, which may then be due a point of reconciliation.
+    pub(crate) exchanged: crate::retry::Trigger,
     /// The sites that have left this node, each with the name of its new one.
     pub(crate) moved_sites: std::sync::OnceLock<Vec<(tessera_consensus::SiteId, String)>>,
     engine: Arc<dyn Engine>,
@@ -63,6 +65,7 @@ impl Store {
         Arc::new(Self {
             journal: Default::default(),
             wakeups: Default::default(),
+            exchanged: Default::default(),
             moved_sites: Default::default(),
             engine,
             vault,

@@ -352,6 +352,22 @@ fn assignments_and_results_return_to_a_restored_site_and_open_nothing_by_themsel
 }
 
 #[test]
+fn a_finding_returns_to_either_side_since_its_point() {
+    for (restored, other) in [(A, B), (B, A)] {
+        let mut world = World::with_assessed_study();
+        let (id, reviewer) = world.assigned_review(EXAMINED);
+        world.tell_points();
+        let backup = world.backup_of(restored);
+        ok(world[B].exchange.peer_review.submit_finding(&reviewer, &id.to_string(), Grade::C, "伪影", 30));
+        deliver(&world);
+        world.restore_with_points(restored, &backup);
+        assert!(world.point_at(restored, other).is_some());
+        world.reconcile();
+        assert_eq!(world[restored].base.assignments.get(&id).unwrap().unwrap().finding.unwrap().problem, "伪影");
+    }
+}
+
+#[test]
 fn the_named_committee_gets_findings_and_their_rectification() {
     let world = World::with_assessed_study();
     let (id, reviewer) = world.assigned_review(EXAMINED);

@@ -57,6 +57,13 @@ fn an_idle_site_has_only_the_timers_of_the_clock_floor_and_the_lookup_anchor() {
 }
 
 #[test]
+fn nodes_have_each_others_points_seconds_after_their_start() {
+    let world = World::with_workers();
+    idle(&world, 10 * SECOND_MS);
+    assert!(world.point_at(A, CLINIC).is_some() && world.point_at(CLINIC, A).is_some());
+}
+
+#[test]
 fn a_new_document_of_a_patient_who_opted_out_starts_a_scan() {
     let (world, resident) = (World::with_workers(), "TRIAL,1,resident,110101199003070003");
     world[A].load_rows(&[resident]);

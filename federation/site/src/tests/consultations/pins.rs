@@ -332,6 +332,20 @@ fn a_restored_holder_pins_again_even_without_the_contract() {
 }
 
 #[test]
+fn a_holder_pins_again_what_it_pinned_since_its_point() {
+    let mut scene = Scene::reported();
+    scene.world.tell_points();
+    let backup = scene.world.backup_of(A);
+    assert_eq!([0, 7].map(|days| scene.after(days)), [(Here, 3), (AtHolder, 1)]);
+    scene.world.restore_with_points(A, &backup);
+    assert!(scene.world.point_at(A, B).is_some());
+    assert_eq!(scene.world.evidence_at(A, &scene.id), []);
+    scene.world.reconcile();
+    scene.after(0);
+    assert_eq!(scene.world.evidence_at(A, &scene.id), [(PinnedHere, 3)]);
+}
+
+#[test]
 fn the_reader_says_when_the_holder_cannot_serve_and_takes_no_wrong_bytes() {
     let scene = Scene::dropped();
     let (world, service) = (&scene.world, scene.world[B].pinned_evidence());

@@ -3,14 +3,16 @@
 use tessera_clinical::consultation::Service;
 use tessera_consensus::UnixMillis;
 use tessera_federation::wire::v2::{SiteReply, Topic};
+use tessera_storage::engine::Batch;
+use tessera_storage::memory::{MemoryEngine, MemoryImage};
 
 use super::referrals::letter;
 use super::{Alliance, CHEST, new_case, report};
 use crate::features::consultation::{NewCase, Step, Submission};
-use crate::features::messages::NODE_RESTORED;
+use crate::features::messages::{NODE_RESTORED, note_exchange};
 use crate::features::reconciliation::wire::{Body, Cause, NodeRequest};
-use crate::lock;
-use crate::tests::harness::{A, B, Backup, C, CLINIC, World, ok, site_id};
+use crate::tests::harness::{A, B, C, CLINIC, World, ok, site_id};
+use crate::{DAY_MS, lock};
 
 /// A case of the clinic that hospital C reads.
 fn open_case(alliance: &Alliance) -> String {
@@ -31,12 +33,18 @@ fn sign(alliance: &Alliance, id: &str) {
     alliance.submit("chest", id, Submission { is_confirmed: true, ..report("未见异常。") }).unwrap();
 }
 
-fn restore(world: &mut World, node: usize, backup: &Backup) {
-    let began = world.now();
-    world.restore_stating(node, backup, Some(began));
-    world.journal(node);
-    world[node].confirm_restrictions();
-    world[node].exchange.inbox.reconciliation.ask().unwrap();
+fn reset_clinic(world: &mut World, image: &MemoryImage) {
+    world.commit();
+    world.restart_with(CLINIC, |host| host.disk = MemoryEngine::restore(image).auto_flush(true));
+    world.commit_times(2);
+}
+
+/// Notes an exchange about nothing at one node.
+fn exchange(world: &World, node: usize, other: usize) {
+    let store = &world[node].base.store;
+    let mut batch = Batch::new();
+    note_exchange(store, &mut batch, (world[node].site_id(), world[other].site_id()), [1; 16]).unwrap();
+    store.submit(batch).unwrap();
 }
 
 fn queued(world: &World, node: usize, topic: Topic) -> usize {
@@ -84,7 +92,7 @@ fn an_answer_costs_what_was_lost_at_any_age() {
         alliance.tell_points();
         let backup = alliance.backup_of(CLINIC);
         sign(&alliance, &id);
-        restore(&mut alliance.world, CLINIC, &backup);
+        alliance.world.restore_with_points(CLINIC, &backup);
         let cost = cost_of_answer(&alliance);
         finish(&alliance);
         assert_eq!(alliance.statuses("doctor", &id), ["final"]);
@@ -99,7 +107,7 @@ fn a_restored_node_asks_each_node_once_for_all_their_sites() {
     for restored in [A, B] {
         let mut world = World::with_sites_at_a(&["hospital-a", "township-1", "township-2"]);
         let backup = world.backup_of(restored);
-        restore(&mut world, restored, &backup);
+        world.restore_with_points(restored, &backup);
         assert_eq!([NODE_RESTORED, Topic::RESTORED].map(|topic| queued(&world, restored, topic)), [3, 0]);
         let awaited = world[restored].exchange.messages.unanswered().unwrap();
         assert_eq!(awaited.len(), if restored == A { 3 } else { 5 });
@@ -109,6 +117,65 @@ fn a_restored_node_asks_each_node_once_for_all_their_sites() {
         assert_eq!(queued(&world, asked, Topic::RETURNED), 1);
         finish(&world);
     }
+}
+
+#[test]
+fn a_point_is_told_once_and_then_only_after_an_exchange() {
+    let mut world = World::new();
+    lock(&world.network.old_release).insert(world[B].id());
+    lock(&world.network.cut_off).insert(world[C].id());
+    let tell = |world: &World, node: usize| ok(world[node].exchange.inbox.reconciliation.tell_points());
+    let points = |world: &World| [A, B, C].map(|node| world.point_at(node, CLINIC));
+    tell(&world, CLINIC);
+    let first = world.point_at(A, CLINIC);
+    assert!(first.is_some());
+    assert_eq!(points(&world), [first, None, None]);
+
+    // Neither a refusal, an outage, age nor a restart repeats it.
+    lock(&world.network.old_release).clear();
+    lock(&world.network.cut_off).clear();
+    world.executor.advance(40 * DAY_MS);
+    world.restart_with(CLINIC, |_| {});
+    world.commit_times(2);
+    tell(&world, CLINIC);
+    assert_eq!(points(&world), [first, None, None]);
+
+    // The upgraded node tells its own point, and is told one in return.
+    tell(&world, B);
+    exchange(&world, CLINIC, C);
+    tell(&world, CLINIC);
+    let second = world.point_at(B, CLINIC);
+    assert!(second > first);
+    assert_eq!(points(&world), [first, second, second]);
+}
+
+#[test]
+fn pruning_voids_only_the_points_of_the_sites_that_it_concerns() {
+    let world = World::new();
+    world.tell_points();
+    exchange(&world, CLINIC, C);
+    let messages = &world[CLINIC].exchange.messages;
+    messages.prune_exchanges(UnixMillis(u64::MAX)).unwrap();
+    let is_valid = |node: usize| {
+        let period = world.point_at(node, CLINIC).unwrap();
+        messages.exchanged_since(&world[node].site_id(), period).unwrap().is_some()
+    };
+    assert_eq!([B, C].map(is_valid), [true, false]);
+}
+
+#[test]
+fn a_restored_node_keeps_new_points_once_it_is_answered() {
+    let mut world = World::new();
+    world.tell_points();
+    let backup = world.backup_of(CLINIC);
+    exchange(&world, C, CLINIC);
+    world.tell_points();
+    let lost = world.point_at(CLINIC, C);
+    world.restore_with_points(CLINIC, &backup);
+    assert!(world.point_at(CLINIC, C) < lost);
+    finish(&world);
+    world.tell_points();
+    assert!(world.point_at(CLINIC, C) > lost);
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -123,12 +190,14 @@ enum History {
     RestoredTwice,
     /// The machine is reset, and takes a point before it notices.
     Snapshot,
+    /// The machine is reset and never notices. It is offered a point, and is then restored from a backup of that time.
+    UnnoticedSnapshot,
 }
 
 #[test]
 fn a_lost_case_returns_whatever_became_of_the_point() {
-    use History::{AnswererRestored, NoPoint, OldBackup, Pruned, RestoredTwice, Snapshot};
-    for history in [OldBackup, NoPoint, Pruned, AnswererRestored, RestoredTwice, Snapshot] {
+    use History::{AnswererRestored, NoPoint, OldBackup, Pruned, RestoredTwice, Snapshot, UnnoticedSnapshot};
+    for history in [OldBackup, NoPoint, Pruned, AnswererRestored, RestoredTwice, Snapshot, UnnoticedSnapshot] {
         let mut alliance = Alliance::new();
         let first_backup_of_c = alliance.backup_of(C);
         if history != NoPoint {
@@ -142,26 +211,30 @@ fn a_lost_case_returns_whatever_became_of_the_point() {
             OldBackup | NoPoint => alliance.tell_points(),
             Pruned => alliance[C].exchange.messages.prune_exchanges(UnixMillis(u64::MAX)).unwrap(),
             AnswererRestored => {
-                restore(&mut alliance.world, C, &first_backup_of_c);
+                alliance.world.restore_with_points(C, &first_backup_of_c);
                 finish(&alliance);
                 alliance.tell_points();
             }
             RestoredTwice => {
-                restore(&mut alliance.world, CLINIC, &backup);
+                alliance.world.restore_with_points(CLINIC, &backup);
                 alliance.tell_points();
                 backup.disk = alliance[CLINIC].host.disk.image();
             }
             Snapshot => {
-                alliance.commit();
-                let disk = tessera_storage::memory::MemoryEngine::restore(&image).auto_flush(true);
-                alliance.world.restart_with(CLINIC, |host| host.disk = disk);
-                alliance.commit_times(2);
+                reset_clinic(&mut alliance.world, &image);
                 alliance.tell_points();
                 ok(alliance[CLINIC].restrictions().note_rollback(alliance.now()));
             }
+            UnnoticedSnapshot => {
+                alliance.tell_points();
+                reset_clinic(&mut alliance.world, &image);
+                exchange(&alliance, C, CLINIC);
+                alliance.tell_points();
+                backup.disk = alliance[CLINIC].host.disk.image();
+            }
         }
         if history != Snapshot {
-            restore(&mut alliance.world, CLINIC, &backup);
+            alliance.world.restore_with_points(CLINIC, &backup);
         }
         finish(&alliance);
         let case = alliance.at(CLINIC).book.get(&id.parse().unwrap()).unwrap();
@@ -176,7 +249,7 @@ fn a_referral_returns_to_either_side_since_its_point() {
         alliance.tell_points();
         let backup = alliance.backup_of(restored);
         let id = alliance.refer(letter("hospital-b", &[CHEST])).unwrap();
-        restore(&mut alliance.world, restored, &backup);
+        alliance.world.restore_with_points(restored, &backup);
         finish(&alliance);
         assert!(alliance.at(restored).book.referral(&id.parse().unwrap()).unwrap().is_some());
     }
@@ -188,7 +261,7 @@ fn a_node_of_release_0_4_is_asked_for_each_pair_without_a_warning() {
     let backup = alliance.backup_of(CLINIC);
     let id = open_case(&alliance);
     sign(&alliance, &id);
-    restore(&mut alliance.world, CLINIC, &backup);
+    alliance.world.restore_with_points(CLINIC, &backup);
     lock(&alliance.network.old_release).insert(alliance[C].id());
     deliver(&alliance, CLINIC);
     // That release knows the other topics.
@@ -220,7 +293,7 @@ fn a_node_neither_asks_nor_answers_for_another_nodes_site() {
         let request = NodeRequest { id: [1; 16], cause: Cause::Restored, since: None, pairs: vec![(restored, asked)] };
         assert_ne!(world.forge_on(NODE_RESTORED, CLINIC, C, &request), SiteReply::Delivered);
     }
-    restore(&mut world, CLINIC, &backup);
+    world.restore_with_points(CLINIC, &backup);
     let request = world[CLINIC].exchange.messages.awaited().unwrap().unwrap().request;
     let pairs = [B, C].map(|node| (world[node].site_id(), world[CLINIC].site_id())).to_vec();
     world.forge(C, CLINIC, &Body::AllDone { request, pairs });

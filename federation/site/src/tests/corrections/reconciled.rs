@@ -51,6 +51,36 @@ fn a_restored_holder_recalls_what_it_disclosed_after_its_backup() {
 }
 
 #[test]
+fn a_requester_gets_the_recalls_since_its_point() {
+    let mut scene = Scene::linked();
+    let doctor = scene.account(B, "doctor", Role::Physician, None);
+    scene.fetch(&doctor, PERSON).unwrap();
+    scene.tell_points();
+    let backup = scene.backup_of(B);
+    scene.move_away(EXAMINED);
+    scene.recall();
+    scene.0.restore_with_points(B, &backup);
+    assert!(scene.point_at(B, A).is_some() && scene.notices(&doctor).is_empty());
+    scene.reconcile();
+    assert_eq!(scene.notices(&doctor), [Cause::Moved]);
+}
+
+#[test]
+fn a_holder_gets_the_disclosures_since_its_point() {
+    let mut scene = Scene::linked();
+    let doctor = scene.account(B, "doctor", Role::Physician, None);
+    scene.tell_points();
+    let backup = scene.backup_of(A);
+    scene.fetch(&doctor, PERSON).unwrap();
+    scene.0.restore_with_points(A, &backup);
+    assert!(scene.point_at(A, B).is_some());
+    scene.reconcile();
+    scene.move_away(EXAMINED);
+    scene.recall();
+    assert_eq!(scene.notices(&doctor), [Cause::Moved]);
+}
+
+#[test]
 fn a_returned_disclosure_has_its_own_time_in_a_log_that_admits_its_gap() {
     let mut scene = Scene::linked();
     let doctor = scene.account(B, "doctor", Role::Physician, None);

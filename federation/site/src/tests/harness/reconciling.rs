@@ -5,7 +5,7 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{Message, SiteReply, SiteRequest, Topic};
 use tessera_storage::memory::{MemoryEngine, MemoryImage};
 
-use super::{A, B, C, CLINIC, World, ok, ready};
+use super::{A, B, Backup, C, CLINIC, World, ok, ready};
 use crate::features::reconciliation::wire::Body;
 
 impl World {
@@ -38,6 +38,21 @@ impl World {
         let id = MessageId::from_bytes(self[from].base.ports.runtime.random());
         let message = Message { id, from: self[from].site_id(), to: self[to].site_id(), topic, body: body.to_bytes() };
         ready(self[to].answer(self[from].id(), SiteRequest::Deliver(message)))
+    }
+
+    /// Restores a backup that states its time, so that the node asks with its points.
+    pub fn restore_with_points(&mut self, node: usize, backup: &Backup) {
+        let began = self.now();
+        self.restore_stating(node, backup, Some(began));
+        self.journal(node);
+        self[node].confirm_restrictions();
+        self[node].exchange.inbox.reconciliation.ask().expect("a working disk");
+    }
+
+    /// The period of the point that a node has from another.
+    pub fn point_at(&self, node: usize, from: usize) -> Option<u64> {
+        let point = self[node].exchange.inbox.reconciliation.point_of(&self[from].id());
+        point.expect("a working disk").map(|point| point.period)
     }
 
     /// Each node tells the others its point.

@@ -47,10 +47,10 @@ tables! {
         number: 926, scope: Federation, key: By(encoded), format: Frozen, indexes: [BY_PERIOD],
         owner: Node, restore: Backup, correction: Impersonal, deletion: When("it is 366 days old"),
     }
-    /// The last period of which exchanges were deleted.
-    PRUNED_PERIOD: Table<(), u64> {
-        number: 927, scope: Federation, key: Fixed(b""), format: Frozen, indexes: [],
-        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    /// Site: the last period of which exchanges with it were deleted.
+    PRUNED_PERIOD: Table<SiteId, u64> {
+        number: 927, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one for each site"),
     }
 }
 
@@ -60,6 +60,7 @@ pub(crate) fn note_exchange(store: &Store, batch: &mut Batch, parties: Parties, 
         let exchange = Exchange { parties, about, period };
         EXCHANGES.put(store, batch, &exchange, &exchange);
     }
+    store.exchanged.fire();
     Ok(())
 }
 
@@ -92,22 +93,22 @@ impl Messages {
             exchanged.insert((exchange.parties, exchange.about));
         }
         // Checked last, because exchanges may be deleted meanwhile.
-        let is_whole = PRUNED_PERIOD.get(&self.store, &())? < Some(period);
+        let is_whole = PRUNED_PERIOD.get(&self.store, other)? < Some(period);
         let has_begun = Some(period) <= CURRENT_PERIOD.get(&self.store, &())?;
         Ok((is_whole && has_begun).then_some(exchanged))
     }
 
     /// Deletes the exchanges of the periods that began before this time.
     pub(crate) fn prune_exchanges(&self, before: UnixMillis) -> Result<()> {
-        let mut pruned = PRUNED_PERIOD.get(&self.store, &())?.unwrap_or(0);
         for found in self.exchanges_from(ALL, 0)? {
             let exchange = found?;
             if exchange.period >= before.0 {
                 break;
             }
-            pruned = pruned.max(exchange.period);
+            let (_, other) = &exchange.parties;
+            let pruned = PRUNED_PERIOD.get(&self.store, other)?.unwrap_or(0).max(exchange.period);
             let mut batch = Batch::new();
-            PRUNED_PERIOD.put(&self.store, &mut batch, &(), &pruned);
+            PRUNED_PERIOD.put(&self.store, &mut batch, other, &pruned);
             EXCHANGES.delete(&self.store, &mut batch, &exchange);
             self.store.submit(batch)?;
         }

@@ -17,13 +17,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::future;
-use tessera_consensus::{NodeId, UnixMillis};
+use tessera_consensus::UnixMillis;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{Message, ReviewMessage, Topic};
 use tessera_storage::engine::Batch;
 
 use self::answering::{Joint, Owed};
-use self::wire::{Body, Cause, NodeRequest, Point};
+use self::wire::{Body, Cause, NodeRequest};
 use crate::clock::Clock;
 use crate::features::consultation::CaseExchange;
 use crate::features::consultation::referrals::screened_referral;
@@ -48,12 +48,10 @@ pub struct Reconciliation {
     ledger: Arc<Ledger>,
     clock: Arc<Clock>,
     runtime: Arc<dyn Runtime>,
-    /// Held while a stored request changes, whether this node's or another's.
+    /// Held while a stored request changes, whether this node's or another's, and while a point does.
     updating: Mutex<()>,
     answers: Mutex<BTreeMap<Parties, answering::Answer>>,
     asked: Trigger,
-    /// The last point that each node was told since the start.
-    told: Mutex<BTreeMap<NodeId, Point>>,
 }
 
 impl Reconciliation {
@@ -77,7 +75,6 @@ impl Reconciliation {
             updating: Mutex::default(),
             answers: Mutex::default(),
             asked: Trigger::default(),
-            told: Mutex::default(),
         })
     }
 
@@ -136,6 +133,7 @@ impl Reconciliation {
         for parties in &pairs {
             self.put_owed(&mut batch, parties, owed);
         }
+        self.forget_confirmations(&mut batch, &pairs)?;
         if cause == Cause::Restored {
             self.ask_again(&mut batch, pairs)?;
         }

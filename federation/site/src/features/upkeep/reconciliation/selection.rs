@@ -85,18 +85,17 @@ impl Selection {
 impl Reconciliation {
     /// Queues each pair's recalls, and returns its other items, the most pressing last. It may block.
     pub(super) fn select(&self, asked: BTreeMap<Parties, Option<Point>>) -> Result<BTreeMap<Parties, Vec<Item>>> {
-        let basis = self.basis()?;
-        let mut by_site = BTreeMap::<(SiteId, u64), Vec<Parties>>::new();
+        let mut by_site = BTreeMap::<(SiteId, Point), Vec<Parties>>::new();
         let mut without_point = Vec::new();
         for (parties, since) in asked {
-            match since.filter(|point| point.basis == basis) {
-                Some(point) => by_site.entry((parties.1.clone(), point.period)).or_default().push(parties),
+            match since {
+                Some(point) => by_site.entry((parties.1.clone(), point)).or_default().push(parties),
                 None => without_point.push(parties),
             }
         }
         let mut selections = Vec::new();
-        for ((other, period), pairs) in by_site {
-            match self.messages.exchanged_since(&other, period)? {
+        for ((other, point), pairs) in by_site {
+            match self.exchanged_since(&other, point)? {
                 Some(exchanged) => selections.push(self.select_exchanged(pairs, exchanged)?),
                 None => without_point.extend(pairs),
             }
@@ -112,6 +111,15 @@ impl Reconciliation {
             }
         }
         Ok(selected)
+    }
+
+    /// `None` if the point is void.
+    fn exchanged_since(&self, other: &SiteId, point: Point) -> Result<Option<Exchanged>> {
+        let Some(node) = self.messages.first_node(other)? else { return Ok(None) };
+        if point.basis != self.basis(&node)? {
+            return Ok(None);
+        }
+        self.messages.exchanged_since(other, point.period)
     }
 
     /// An exchange only says where to look. The record itself shows who shares it.

@@ -11,7 +11,7 @@ use crate::features::disclosure::Received;
 use crate::features::messages::Parties;
 use crate::features::peer_review::{Assignment, ReportScore};
 
-/// A question that carries a [`Point`]. Release 0.4 refuses it as malformed.
+/// A question that carries a [`NextPoint`]. Release 0.4 refuses it as malformed.
 pub(crate) const POINT: Topic = Topic(46);
 
 /// So many pairs of sites fit one message.
@@ -25,7 +25,14 @@ pub(crate) struct Point {
     pub period: u64,
 }
 
-impl Format for Point {
+#[derive(Serialize, Deserialize)]
+pub(crate) struct NextPoint {
+    pub point: Point,
+    /// The period of a point that the recipient has kept since it last asked for what a restore had lost.
+    pub follows: Option<u64>,
+}
+
+impl Format for NextPoint {
     const WHAT: &'static str = Body::WHAT;
     const BYTES_MAX: usize = 32;
 
@@ -34,7 +41,7 @@ impl Format for Point {
     }
 }
 
-/// The answer to a [`Point`].
+/// The answer to a [`NextPoint`].
 #[derive(Serialize, Deserialize)]
 pub(crate) struct PointKept(pub bool);
 
