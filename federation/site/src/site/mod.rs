@@ -470,7 +470,7 @@ impl Site {
             }
             SiteRequest::Deliver(question) if question.topic == POINT => {
                 let inbox = &self.exchange.inbox;
-                inbox.answer(from, &question, async { inbox.reconciliation.take_point(from, &question) }).await
+                inbox.answer(from, &question, inbox.reconciliation.take_point(from, &question)).await
             }
             SiteRequest::Deliver(it) if it.topic == CONTACTS => self.base.completeness.liveness.answer(),
             SiteRequest::Deliver(message) => {

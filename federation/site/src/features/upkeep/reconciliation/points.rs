@@ -140,8 +140,14 @@ impl Reconciliation {
     }
 
     /// Keeps the point of the node that the transport has authenticated.
-    pub(crate) fn take_point(&self, from: NodeId, question: &Message) -> Result<PointKept> {
-        let next = NextPoint::from_bytes(&question.body)?;
+    pub(crate) async fn take_point(&self, from: NodeId, question: &Message) -> Result<PointKept> {
+        let kept = self.keep_point(from, &NextPoint::from_bytes(&question.body)?)?;
+        // A confirmed point that a power failure took would pass for a reset of the machine.
+        self.store.sync().await?;
+        Ok(kept)
+    }
+
+    fn keep_point(&self, from: NodeId, next: &NextPoint) -> Result<PointKept> {
         let _updating = lock(&self.updating);
         let mut points = self.points_with(&from)?;
         // This node has forgotten a point, so its machine was reset. Its next restore must ask from before that.
