@@ -51,10 +51,20 @@ impl SweepMark {
         }
     }
 
-    pub fn write<T: Serialize>(&self, store: &Store, progress: &T) -> Result<()> {
+    pub fn put<T: Serialize>(&self, store: &Store, batch: &mut Batch, progress: &T) {
         let name = self.name.to_owned();
         let stored = StoredMark { name, conditions: self.conditions.clone(), progress: encode(progress) };
-        SWEEP_MARKS.write(store, self.name, &stored).map(drop)
+        SWEEP_MARKS.put(store, batch, self.name, &stored);
+    }
+
+    pub fn write<T: Serialize>(&self, store: &Store, progress: &T) -> Result<()> {
+        let mut batch = Batch::new();
+        self.put(store, &mut batch, progress);
+        store.submit(batch).map(drop)
+    }
+
+    pub fn delete(&self, store: &Store, batch: &mut Batch) {
+        SWEEP_MARKS.delete(store, batch, self.name);
     }
 
     /// Has every sweep begin again.

@@ -2,13 +2,14 @@
 //! examines the patients, and hospital B accepts their studies.
 
 use strum::IntoEnumIterator;
+use tessera_federation::RecognitionId;
 
 use super::harness::{A, B, Node, World, ok};
 use super::routine_work::{accept, accepted_through_rows, consent, image, row, typed, uid};
 use crate::catalogue::feed::Follower;
-use crate::features::recognition::AlertKind;
-use crate::store::SweepMark;
+use crate::features::recognition::{AlertKind, DUE_CHECKS, PROMPTS};
 use crate::store::journal::wire::Kind;
+use crate::store::{Sweep, SweepMark};
 
 const SIZES: [u32; 2] = [2, 10];
 
@@ -90,25 +91,64 @@ fn neither_a_restart_nor_a_later_round_reads_the_history() {
     }
 }
 
+/// Restarts hospital B, and returns the rows that the first round of its alerts reads.
+fn reads_after_restart(world: &mut World) -> usize {
+    world.restart(B);
+    let before = world[B].host.disk.reads();
+    ok(world[B].recognition.alerts.round());
+    world[B].host.disk.reads() - before
+}
+
+fn round_on_full_disk(world: &World) {
+    world[B].host.disk.set_full(true);
+    ok(world[B].recognition.alerts.round());
+    world[B].host.disk.set_full(false);
+}
+
+#[test]
+fn a_due_check_stays_until_a_checkpoint_covers_it() {
+    let world = with_history(1);
+    let store = &world[B].base.store;
+    let prompt = PROMPTS.all(store).unwrap().remove(0).id;
+    DUE_CHECKS.write(store, &prompt, &prompt).unwrap();
+    round_on_full_disk(&world);
+    assert!(DUE_CHECKS.contains(store, &prompt).unwrap());
+    ok(world[B].recognition.alerts.round());
+    assert!(DUE_CHECKS.is_empty(store).unwrap());
+}
+
+#[test]
+fn an_interrupted_sweep_goes_on_with_its_next_page() {
+    const BEYOND_PAGE: usize = 40;
+    let mut world = with_history(1);
+    let routine = reads_after_restart(&mut world);
+    let mut prompt = PROMPTS.all(&world[B].base.store).unwrap().remove(0);
+    for number in 0..Sweep::PAGE + BEYOND_PAGE {
+        prompt.id = RecognitionId::from_bytes((number as u128).to_be_bytes());
+        PROMPTS.write(&world[B].base.store, &prompt.id, &prompt).unwrap();
+    }
+    SweepMark::void_all(&world[B].base.store).unwrap();
+
+    let first_page = reads_after_restart(&mut world);
+    let second_page = reads_after_restart(&mut world);
+    assert!((routine + BEYOND_PAGE..first_page / 2).contains(&second_page), "{routine} {first_page} {second_page}");
+    assert!(reads_after_restart(&mut world) < routine + BEYOND_PAGE);
+}
+
 #[test]
 fn every_acceptance_is_checked_again_when_a_change_may_have_been_missed() {
-    let occasions: [fn(&World); 3] = [
+    let occasions: [fn(&World); 4] = [
+        round_on_full_disk,
         |world| drop(world[B].load_rows(&[&row(900)])),
         |world| world[B].base.store.note_restore(true).unwrap(),
         |world| SweepMark::void_all(&world[B].base.store).unwrap(),
     ];
     let mut world = with_history(SIZES[1]);
-    let restart = |world: &mut World| {
-        world.restart(B);
-        let before = world[B].host.disk.reads();
-        ok(world[B].recognition.alerts.round());
-        world[B].host.disk.reads() - before
-    };
-    let routine = restart(&mut world);
+    let routine = reads_after_restart(&mut world);
     for (number, occasion) in occasions.into_iter().enumerate() {
         occasion(&world);
-        assert!(restart(&mut world) >= routine + 2 * SIZES[1] as usize, "occasion {number}");
-        assert!(restart(&mut world) < routine + SIZES[1] as usize, "after occasion {number}");
+        assert!(reads_after_restart(&mut world) >= routine + 2 * SIZES[1] as usize, "occasion {number}");
+        assert!(reads_after_restart(&mut world) < routine + SIZES[1] as usize, "after occasion {number}");
     }
 }
 

@@ -334,6 +334,7 @@ impl Alerts {
             return Ok((false, Vec::new()));
         }
         self.resume()?;
+        self.void_checkpoint_if_disk_is_full()?;
         let (mut unsalted, restart) = (Vec::new(), |_: &_| lock(&self.progress).read = None);
         self.read_entries().and_then(|()| self.continue_sweeps()).inspect_err(restart)?;
         while let Some((_, tag)) = { lock(&self.progress).due.pop_first() } {

@@ -2,7 +2,8 @@
 //!
 //! Each cause of a check survives a crash. Ledger entries are read again from the checkpoint. The feed keeps its
 //! entries until they are in [`DUE_CHECKS`], where a decision puts itself. An edit of the crosswalk is only counted:
-//! if one was not handled, all acceptances are checked, as they are whenever the checkpoint is void.
+//! if one was not handled, all acceptances are checked, as they are whenever the checkpoint is void. A full disk voids
+//! it, because the feed then keeps changes only in memory.
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::{Epoch, LedgerSize, kernel};
@@ -110,6 +111,23 @@ impl Alerts {
         Ok(())
     }
 
+    /// Has the next start check everything, unless a checkpoint is written first. A deletion needs no room.
+    pub(super) fn void_checkpoint_if_disk_is_full(&self) -> Result<()> {
+        if self.store.engine().check_room().is_ok() {
+            return Ok(());
+        }
+        let mut progress = lock(&self.progress);
+        progress.resumption.saved = None;
+        if let Some(mark) = &progress.resumption.mark
+            && mark.get::<Checkpoint>(&self.store)?.is_some()
+        {
+            let mut batch = Batch::new();
+            mark.delete(&self.store, &mut batch);
+            self.store.submit(batch)?;
+        }
+        Ok(())
+    }
+
     /// Records that everything due has been checked, unless more has become due meanwhile.
     pub(super) fn save_progress(&self, edits: Option<u64>) -> Result<()> {
         // A decision becomes due and is stored under this lock.
@@ -128,16 +146,19 @@ impl Alerts {
                 DUE_CHECKS.delete(&self.store, &mut batch, &prompt);
             }
         }
-        if !batch.is_empty() {
-            self.store.submit(batch)?;
-        }
         let checkpoint = Checkpoint { read, sweeps: progress.sweeps.clone(), edits };
-        if progress.resumption.saved.as_ref().is_some_and(|saved| saved.is_close_to(&checkpoint)) {
+        let is_saved = progress.resumption.saved.as_ref().is_some_and(|saved| saved.is_close_to(&checkpoint));
+        // One batch, because a check that failed is left to the sweep that this checkpoint records.
+        if !is_saved {
+            mark.put(&self.store, &mut batch, &checkpoint);
+        }
+        if batch.is_empty() {
             return Ok(());
         }
-        match mark.write(&self.store, &checkpoint) {
-            Ok(()) => progress.resumption.saved = Some(checkpoint),
-            // The older checkpoint only causes more checks.
+        match self.store.submit(batch) {
+            Ok(_) if is_saved => {}
+            Ok(_) => progress.resumption.saved = Some(checkpoint),
+            // The due checks stay, so that a restart repeats them.
             Err(error) if error.is_disk_full() => {}
             Err(error) => return Err(error),
         }
