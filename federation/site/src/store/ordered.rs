@@ -9,10 +9,10 @@ use tessera_storage::engine::Batch;
 
 use super::schema::{self, AnyTable};
 use super::vault::name_hash_of;
-use super::{Cursor, Page, Paging, Store, Table, tables};
+use super::{Cursor, Page, Paging, Store, SweepMark, Table, tables};
 use crate::Result;
 
-/// Records that a build indexes in one write.
+/// Entries that a build adds in one write.
 const BUILD_PAGE: usize = if cfg!(test) { 16 } else { 2048 };
 
 /// The start of a table's keys, and the name of one of its indexes.
@@ -64,23 +64,39 @@ impl Store {
         built.or_else(|error| if error.is_disk_full() { Ok(()) } else { Err(error) })
     }
 
+    /// Builds a table's missing indexes in one pass, which goes on where an interrupted start left it.
     pub(super) fn build_indexes_of(&self, table: &dyn AnyTable) -> Result<()> {
+        let start = self.vault.start_of(table.schema());
+        let mut missing = Vec::new();
         for name in table.index_names() {
-            let (id, mut batch) = ((self.vault.start_of(table.schema()), name), Batch::new());
-            if BUILT_INDEXES.contains(self, &id)? {
-                continue;
+            if !BUILT_INDEXES.contains(self, &(start.clone(), name))? {
+                missing.push(name);
             }
-            for found in self.records(table.schema(), &[], None) {
-                let (key, content) = found?;
-                self.reindex(&mut batch, table, &key, Some(&content));
-                if batch.len() >= BUILD_PAGE {
-                    self.submit(std::mem::take(&mut batch))?;
-                }
-            }
-            BUILT_INDEXES.put(self, &mut batch, &id, &());
-            self.submit(batch)?;
         }
-        Ok(())
+        if missing.is_empty() {
+            return Ok(());
+        }
+        let mark = SweepMark::new(self, table.schema().name, &missing);
+        let from = mark.get::<Vec<u8>>(self)?;
+        let entries = ORDERED_ENTRIES.index(self);
+        let mut batch = Batch::new();
+        for found in self.records(table.schema(), &[], from) {
+            let (key, content) = found?;
+            let places = table.places(&content).unwrap_or_default();
+            for place in places.into_iter().filter(|place| missing.contains(&place.index)) {
+                let cursor = Cursor::new(place.position, name_hash_of(&key));
+                entries.add(&mut batch, &((start.clone(), place.index), place.term), cursor.0);
+            }
+            if batch.len() >= BUILD_PAGE {
+                mark.put(self, &mut batch, &key);
+                self.submit(std::mem::take(&mut batch))?;
+            }
+        }
+        for name in missing {
+            BUILT_INDEXES.put(self, &mut batch, &(start.clone(), name), &());
+        }
+        mark.delete(self, &mut batch);
+        self.submit(batch).map(drop)
     }
 
     pub(super) fn reindex(&self, batch: &mut Batch, table: &dyn AnyTable, key: &[u8], content: Option<&[u8]>) {

@@ -17,7 +17,7 @@ tables! {
     /// Name of a sweep: how far it has come, and under which conditions.
     SWEEP_MARKS: Table<str, StoredMark> {
         number: 965, scope: Federation, key: By(text), format: Frozen, indexes: [],
-        owner: Node, restore: Backup, correction: Impersonal, deletion: When("a site is imported"),
+        owner: Node, restore: Backup, correction: Impersonal, deletion: When("it is void, or its index is built"),
     }
 }
 

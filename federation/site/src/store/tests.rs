@@ -26,8 +26,12 @@ const fn table<V>(format: Format<V>, indexes: &'static [&'static Ordered<V>]) ->
 }
 
 fn store() -> Arc<Store> {
+    store_on(MemoryEngine::open(&[VAULT]).unwrap())
+}
+
+fn store_on(engine: MemoryEngine) -> Arc<Store> {
     let vault = Vault::new(&[7; 32], FederationId::new(Hash::blake3(&[b"any"])), SeedableRng::seed_from_u64(1));
-    Store::new(Arc::new(MemoryEngine::open(&[VAULT]).unwrap()), vault)
+    Store::new(Arc::new(engine), vault)
 }
 
 /// The even times of a site, read in pages of seven.
@@ -60,6 +64,26 @@ fn pages_are_filtered_ordered_and_complete_before_and_after_their_index_is_built
     VISITS.delete(&store, &mut batch, &4);
     store.submit(batch).unwrap();
     assert_eq!((listed(&store, 1), listed(&store, 9)), (expected[..98].to_vec(), vec![700]));
+}
+
+#[test]
+fn an_interrupted_build_goes_on_where_it_stopped() {
+    let engine = MemoryEngine::open(&[VAULT]).unwrap().auto_flush(false);
+    let store = store_on(engine.clone());
+    for key in 0..600 {
+        UNINDEXED.write(&store, &key, &((key % 3) as u8, key / 6)).unwrap();
+    }
+    let expected = [0, 1, 2].map(|site| listed(&store, site));
+    engine.flush_all();
+    store.build_indexes_of(&VISITS).unwrap();
+
+    // Thirty writes index 480 records.
+    let engine = engine.crash(30);
+    let store = store_on(engine.clone());
+    let before = engine.reads();
+    store.build_indexes_of(&VISITS).unwrap();
+    assert!((120..240).contains(&(engine.reads() - before)));
+    assert_eq!([0, 1, 2].map(|site| listed(&store, site)), expected);
 }
 
 #[test]
