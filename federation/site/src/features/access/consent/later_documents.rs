@@ -24,7 +24,7 @@ use crate::{Caller, Result, lock};
 const SCAN_DELAY: Duration = Duration::from_secs(600);
 
 tables! {
-    /// Hash of a consent's ID: that it is a denial, or could not be read, so that each start reads it in the ledger.
+    /// Hash of a consent's ID: that its patient has a denial, or that it could not be read. Each start reads these.
     pub(crate) POSSIBLE_DENIALS: Table<NameHash, NameHash> {
         number: 969, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Impersonal, deletion: Never("the journal may lack the denial"),
@@ -113,8 +113,9 @@ impl Consents {
         for found in CONSENTS.scan_with_hashes(&self.store) {
             let (hash, under) = found?;
             let consents = self.cached_consents(&under)?;
-            let details = consents.iter().find(|details| CONSENTS.name_hash(&self.store, &details.consent) == hash);
-            if details.is_none_or(|details| is_denial(&details.terms)) {
+            let is_read = consents.iter().any(|details| CONSENTS.name_hash(&self.store, &details.consent) == hash);
+            // A restore may have lost the record of a denial that the ledger has beside this consent.
+            if !is_read || consents.iter().any(|details| is_denial(&details.terms)) {
                 POSSIBLE_DENIALS.write(&self.store, &hash, &hash)?;
             }
         }
