@@ -274,7 +274,11 @@ impl Alerts {
     async fn on_change(self: &Arc<Self>, change: feed::Change) -> Result<()> {
         let this = self.clone();
         let note = move || -> Result<()> {
-            let patient = this.changes.validity.identities.affected_by(&change)?;
+            let identities = &this.changes.validity.identities;
+            let mut patient = identities.affected_by(&change)?;
+            if let Some(uid) = change.study() {
+                patient.extend(identities.former_patients(uid)?);
+            }
             // The feed forgets the change before the prompts are checked.
             for prompt in this.make_due_under(patient.iter().map(patient_term).collect())? {
                 DUE_CHECKS.write(&this.store, &prompt, &prompt)?;
