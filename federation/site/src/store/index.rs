@@ -20,6 +20,8 @@ use crate::Result;
 const OMITTED_BYTES: usize = 16;
 /// Entries of one term that are read at a time.
 const PAGE: usize = 64;
+/// Many readers need only the first entry.
+const FIRST_PAGE: usize = 4;
 /// Records that a build indexes in one write.
 const BUILD_PAGE: usize = if cfg!(test) { 16 } else { 2048 };
 
@@ -103,20 +105,22 @@ impl<'a, Term: Serialize> Index<'a, Term> {
         page.iter().map(|(key, sealed)| Ok((entry_of(key), self.store.vault.open(key, sealed)?))).collect()
     }
 
-    fn union(&self, terms: &[Term], from: Entry) -> Result<Vec<Entry>> {
+    fn union(&self, terms: &[Term], from: Entry, limit: usize) -> Result<Vec<Entry>> {
         let mut entries = BTreeSet::new();
         for term in terms {
-            entries.extend(self.page(term, from, PAGE)?.iter().map(|(key, _)| entry_of(key)));
+            entries.extend(self.page(term, from, limit)?.iter().map(|(key, _)| entry_of(key)));
         }
-        Ok(entries.into_iter().take(PAGE).collect())
+        Ok(entries.into_iter().take(limit).collect())
     }
 
     /// The entries that any of the terms has, ascending from `from`.
     pub fn entries(self, terms: Vec<Term>, from: Entry) -> impl Iterator<Item = Result<Entry>> {
         let mut from = Some(from);
-        let pages = std::iter::from_fn(move || match self.union(&terms, from.take()?) {
+        let mut limit = FIRST_PAGE;
+        let pages = std::iter::from_fn(move || match self.union(&terms, from.take()?, limit) {
             Ok(page) => {
-                from = page.get(PAGE - 1).and_then(|last| last.checked_add(1));
+                from = page.get(limit - 1).and_then(|last| last.checked_add(1));
+                limit = PAGE;
                 Some(Vec::from_iter(page.into_iter().map(Ok)))
             }
             Err(error) => Some(vec![Err(error)]),
