@@ -9,7 +9,7 @@ use crate::tests::harness::{A, B, C, CLINIC, SECOND_MS, ok};
 
 /// The tables that record the restore itself, its confirmation, and the other hospitals' answers. They lose nothing.
 const OF_THE_RESTORE: &str = "LATEST_RESTORE REPLAYED_LOG AWAITED_MARK AWAITED_SITES RECEIVED_MESSAGES EXCHANGES \
-    AUDIT_DIGEST AUDIT_GAPS AUDIT_INDEX AUDIT_INDEX_PROGRESS LOOKUPS LOOKUP_HEAD";
+    AUDIT_DIGEST AUDIT_GAPS AUDIT_INDEX AUDIT_INDEX_PROGRESS LOOKUPS LOOKUP_HEAD SWEEP_MARKS";
 
 #[derive(Clone, Copy, PartialEq)]
 enum Event {
@@ -85,6 +85,10 @@ impl Findings {
                 let is_equal = match OF_THE_RESTORE.split(' ').any(|it| it == name) {
                     true if name == "LOOKUPS" => counts[0] == wanted[0] && counts[2] >= wanted[2],
                     true => counts.iter().sum::<usize>() >= wanted.iter().sum::<usize>(),
+                    // The restore's own exchanges are indexed too.
+                    false if name == "ORDERED_ENTRIES" && sample.name == "points of reconciliation" => {
+                        counts[..2] == wanted[..2] && counts[2] >= wanted[2]
+                    }
                     // The answer to this restore replaces an unfinished one to an earlier restore.
                     false if name == "RETURNED_LOGS" => when == "end" && counts == [0; 3],
                     false => counts == wanted && fixed.all(|(id, it)| found.get(id) == Some(it)),
