@@ -225,10 +225,13 @@ struct Writer<'a> {
 
 impl Writer<'_> {
     fn write(&self, studies: &[Study], selection: Selection) -> anyhow::Result<()> {
+        // Objects that share a sync also share a pack.
+        let writers = if selection == Selection::Radiographs { 1 } else { WRITERS };
         std::thread::scope(|scope| {
             let mut threads = Vec::new();
-            for first in 0..WRITERS {
-                threads.push(scope.spawn(move || self.write_share(studies, first, selection)));
+            for first in 0..writers {
+                let share = studies.iter().skip(first).step_by(writers);
+                threads.push(scope.spawn(move || self.write_share(share, selection)));
             }
             for thread in threads {
                 thread.join().map_err(|_| anyhow!("a thread that writes images panicked"))??;
@@ -237,9 +240,9 @@ impl Writer<'_> {
         })
     }
 
-    fn write_share(&self, studies: &[Study], first: usize, selection: Selection) -> anyhow::Result<()> {
+    fn write_share<'a>(&self, studies: impl Iterator<Item = &'a Study>, selection: Selection) -> anyhow::Result<()> {
         let mut last = None;
-        for study in studies.iter().skip(first).step_by(WRITERS) {
+        for study in studies {
             last = self.write_study(study, selection)?.or(last);
         }
         if let Some(ticket) = last {

@@ -132,6 +132,7 @@ async fn await_follow_ups(county: &County, begun: Instant) -> anyhow::Result<Sea
 /// The first purge follows the filling, which no real node does. It also makes the two databases comparable.
 async fn sizes(county: &mut County, figures: &mut Figures) -> anyhow::Result<()> {
     county.start().await?;
+    county.settle().await?;
     let status = county.status().await?;
     let plan = county.plan;
     let expected = u64::from(plan.studies + plan.today()) + plan.follow_ups().count() as u64;

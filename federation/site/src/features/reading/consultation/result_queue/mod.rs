@@ -11,8 +11,8 @@ use strum::IntoStaticStr;
 use tessera_consensus::SiteId;
 
 pub(crate) use corrections::{ids_of, is_void, with_patient_ids};
-pub use queue::{Queued, ResultQueue};
 pub(crate) use queue::{DECLINED_PROMPTS, RESULT_ADDRESSEES, Restatement, Subject};
+pub use queue::{Queued, ResultQueue};
 
 use crate::features::identity::PatientRecord;
 
