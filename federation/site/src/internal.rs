@@ -255,3 +255,8 @@ pub fn export_refusals(site: &Site) -> ExportRefusals {
         clock: site.base.clock.clone(),
     }
 }
+
+/// How many ledger entries may be pruned without leaving a gap in the site's own figures.
+pub async fn prunable_entries(site: &Site) -> crate::Result<tessera_consensus::LedgerSize> {
+    site.register.save_counts().await
+}

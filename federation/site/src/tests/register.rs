@@ -286,6 +286,19 @@ fn a_register_says_that_it_is_behind_or_missed_pruned_entries_and_rests_when_idl
 }
 
 #[test]
+fn pruning_what_is_counted_leaves_no_gap_even_after_a_restart() {
+    let mut world = World::new();
+    world.commit_filler(tessera_consensus::replica::keeping::BUNDLE);
+    assert_eq!(ok(world[CLINIC].register.save_counts()), LedgerSize(0));
+    let before = snapshot(&world, CLINIC).cells;
+    let counted = ok(world[CLINIC].register.save_counts());
+    assert!(world[CLINIC].replica().thin_out(ReplicaRole::Full, &world[CLINIC].id(), counted).unwrap());
+    world.restart(CLINIC);
+    world.commit();
+    assert_eq!(snapshot(&world, CLINIC).cells, before);
+}
+
+#[test]
 fn generated_cells_are_read_back_after_a_restart() {
     let (mut world, site) = (World::new(), site_id("generated"));
     let node = NodeState::new(world[A].id(), "generated".into(), vec![site.clone()], world.now());

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tessera_base::internal::spawn_blocking;
 use tessera_consensus::follow::{Bundle, FollowRequest};
 use tessera_consensus::replica::ReplicaError;
-use tessera_consensus::replica::keeping::{ReplicaRole, Thin};
+use tessera_consensus::replica::keeping::{BUNDLE, ReplicaRole, Thin};
 use tessera_consensus::wire::v1::Role;
 use tessera_consensus::{LedgerSize, kernel};
 use tessera_site::SiteError;
@@ -68,6 +68,16 @@ impl Member {
         Ok(())
     }
 
+    /// The entries that are older than the configured number, and that the site's figures have counted.
+    async fn prunable_entries(&self) -> LedgerSize {
+        let old = LedgerSize(self.replica.size().0.saturating_sub(self.config.ledger.newest_entries));
+        if old.0 < self.replica.kept().entries.0 + BUNDLE {
+            return old;
+        }
+        // Pruning must go on when the counts cannot be saved, because it frees a full disk. The figures mark the gap.
+        tessera_site::internal::prunable_entries(&self.site).await.map_or(old, |counted| counted.min(old))
+    }
+
     /// One step towards what the role requires. Returns whether there may be more to do.
     async fn retention_step(&self) -> Result<bool, SiteError> {
         if self.backfill_own_entries().await? {
@@ -81,7 +91,7 @@ impl Member {
             };
             return self.site.base.pruned.download_bundle(number, store_all).await;
         }
-        let until = LedgerSize(self.replica.size().0.saturating_sub(self.config.ledger.newest_entries));
+        let until = self.prunable_entries().await;
         let (replica, node) = (self.replica.clone(), self.node);
         Ok(self.site.base.ports.runtime.offload(move || replica.thin_out(role, &node, until)).await?)
     }

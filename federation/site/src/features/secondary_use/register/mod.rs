@@ -182,6 +182,15 @@ impl Register {
         Ok(has_counted)
     }
 
+    /// Saves the counts durably, and returns how many entries they cover. Not even a restart reads those again.
+    pub(crate) async fn save_counts(self: &Arc<Self>) -> Result<LedgerSize> {
+        let this = self.clone();
+        let save = move || this.with_book(|fold| fold.book.save().map(|()| fold.book.head.size));
+        let counted = self.runtime.offload(save).await?;
+        self.store.sync().await?;
+        Ok(counted)
+    }
+
     fn checkpoint(&self) -> Option<Checkpoint> {
         self.ledger.seen().map(|it| Checkpoint::new(it.size, it.root, it.time))
     }
