@@ -190,8 +190,7 @@ impl Core {
             if !self.count_page(&troubled)? {
                 return Ok(true);
             }
-            #[expect(clippy::disallowed_methods, reason = "it paces the count, and waits for nothing")]
-            std::thread::sleep(COUNTING_PAUSE);
+            std::thread::park_timeout(COUNTING_PAUSE);
         }
         Ok(false)
     }
