@@ -56,7 +56,9 @@ fn a_requester_gets_the_recalls_since_its_point() {
     let doctor = scene.account(B, "doctor", Role::Physician, None);
     scene.fetch(&doctor, PERSON).unwrap();
     scene.tell_points();
-    let backup = scene.backup_of(B);
+    let mut backup = scene.backup_of(B);
+    // Otherwise the journal's files would bring the recall back.
+    backup.files = Default::default();
     scene.move_away(EXAMINED);
     scene.recall();
     scene.0.restore_with_points(B, &backup);
