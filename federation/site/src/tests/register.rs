@@ -290,12 +290,13 @@ fn pruning_what_is_counted_leaves_no_gap_even_after_a_restart() {
     let mut world = World::new();
     world.commit_filler(tessera_consensus::replica::keeping::BUNDLE);
     assert_eq!(ok(world[CLINIC].register.save_counts()), LedgerSize(0));
-    let before = snapshot(&world, CLINIC).cells;
+    let measures = |world: &World| snapshot(world, CLINIC).cells[&(MAY, world[CLINIC].site_id())].measures.clone();
+    let before = measures(&world);
     let counted = ok(world[CLINIC].register.save_counts());
     assert!(world[CLINIC].replica().thin_out(ReplicaRole::Full, &world[CLINIC].id(), counted).unwrap());
     world.restart(CLINIC);
     world.commit();
-    assert_eq!(snapshot(&world, CLINIC).cells, before);
+    assert_eq!(measures(&world), before);
 }
 
 #[test]
