@@ -52,6 +52,7 @@ pub use crate::features::recognition::assumptions::{Assumption, assumption_of, r
 pub use crate::features::recognition::check::lines_about_sites;
 pub use crate::features::recognition::decisions::still_offered;
 pub use crate::features::recognition::meaning::order_with_modality;
+pub use crate::features::registration::worker::pause_to_report;
 pub use crate::features::reports::feed::{last_under_placeholder, texts_before};
 pub use crate::features::reports::withdrawn_findings::{
     has_withdrawn_finding, keep_withdrawal_marks, without_withdrawn_findings,
