@@ -46,6 +46,7 @@ mod links;
 mod looks;
 mod lookup_budget;
 mod lookup_log;
+mod lost_support;
 mod manual;
 mod mapping_sharing;
 mod media;

@@ -90,10 +90,14 @@ impl Reconciler {
     }
 
     pub(crate) async fn on_change(self: &Arc<Self>, change: Change) -> Result<()> {
-        let (Change::Patient(identifier), this) = (change, self.clone()) else { return Ok(()) };
+        // A study that has left may have been all that bore out a link.
+        if !matches!(change, Change::Patient(_) | Change::Left(_)) {
+            return Ok(());
+        }
+        let this = self.clone();
         let check = move || {
             // A disclosure rests on every row that joined its patient's identifiers.
-            for id in this.identities.joined_by_rows(identifier)? {
+            for id in this.identities.affected_by(&change)? {
                 this.identities.studies_of(&id)?.iter().try_for_each(|study| this.check(study))?;
             }
             Ok(())
