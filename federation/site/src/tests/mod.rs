@@ -65,6 +65,7 @@ mod policies;
 mod population;
 mod previews;
 mod procedures;
+mod pruned_downloads;
 mod receipts;
 mod recognition;
 mod register;
