@@ -142,3 +142,45 @@ fn the_holder_ends_a_link_whose_supporting_study_is_deleted() {
     world.register(A);
     assert!(!is_linked());
 }
+
+#[test]
+fn a_study_that_passes_to_another_site_leads_to_its_former_patient() {
+    let world = World::with_shared_node();
+    let node = &world[A];
+    let key_images = Description {
+        series: "1.8.1".into(),
+        sop_instance: "1.8.1.1".into(),
+        sop_class: "1.2.840.10008.5.1.4.1.1.88.59".into(),
+        modality: "KO".into(),
+        ..image(200)
+    };
+    node.store_at("township", key_images, 1);
+    let former = catalogue::study(node.base.catalogue.view(), &uid(200)).unwrap().unwrap().patient;
+    node.store_at("hospital-a", image(200), 2);
+    assert!(drain(node, Follower::Identity).contains(&Change::Left(former)));
+}
+
+#[test]
+fn a_study_with_an_identifier_of_its_own_still_leads_to_the_patient_id_in_its_images() {
+    let world = with_one_supporting_study();
+    let node = &world[B];
+    let infant = Description { patient_id: image(200).patient_id, ..image(202) };
+    node.store_quiet(infant.clone());
+    node.base.catalogue.note_infant_age(&infant, "003D").unwrap();
+    let identities = &node.identity.identities;
+    let mother = identifier(&typed(200));
+    assert!(!identities.affected_by(&Change::Study(uid(202))).unwrap().contains(&mother));
+    assert!(identities.tested_by(&uid(202)).unwrap().contains(&mother));
+}
+
+#[test]
+fn a_confirmed_identifier_enters_the_feed_in_its_own_batch() {
+    let mut world = World::new();
+    let rows = &world[A].identity.identities.rows;
+    let fields = ["TRIAL", "P200", "resident", "000000198001010022", "", "", ""].map(String::from);
+    let mut batch = Batch::new();
+    rows.confirm(&mut batch, &rows.parse(fields.to_vec()).unwrap().parsed);
+    world[A].base.store.submit(batch).unwrap();
+    world.restart(A);
+    assert!(drain(&world[A], Follower::Alerts).contains(&Change::Patient(identifier(&typed(200)))));
+}

@@ -33,10 +33,11 @@ impl Identities {
     }
 
     /// The identifiers whose rows a study can bear out or contradict, even if it belongs under an identifier of its
-    /// own or has passed to another site. It may block.
+    /// own. It may block.
     pub(crate) fn tested_by(&self, uid: &str) -> Result<Vec<Identifier>> {
-        match catalogue::study(self.catalogue.view(), uid)? {
-            Some(study) => self.joined_to(&study.patient),
+        let study = catalogue::study(self.catalogue.view(), uid)?;
+        match study.and_then(|study| self.stated_patient_id(&study)) {
+            Some(stated) => self.joined_by_rows(stated).map(Vec::from_iter),
             None => Ok(Vec::new()),
         }
     }
