@@ -22,7 +22,7 @@ fn contradicting(patient: u32) -> Description {
 }
 
 /// Returns the changes that a follower had not handled.
-fn drain(node: &Node, follower: Follower) -> Vec<Change> {
+pub(super) fn drain(node: &Node, follower: Follower) -> Vec<Change> {
     let mut changes = Vec::new();
     ok(node.base.catalogue.feed.catch_up(follower, &*node.base.ports.runtime, |change| {
         changes.push(change);
