@@ -101,7 +101,9 @@ impl Demand {
         let part = (pool.allowed / PARTS).max(1);
         let Some(waiting_since) = self.waiting_since else { return self.renewed >= part };
         let day_began = UnixMillis(self.resets_at.0.saturating_sub(DAY_MS));
-        let is_starting = pool.remaining() > 0 && now.since(waiting_since.max(day_began)) < STANDSTILL_MS;
+        // A wait that began under a false, later time is not new.
+        let waited_ms = now.0.abs_diff(waiting_since.max(day_began).0);
+        let is_starting = pool.remaining() > 0 && waited_ms < STANDSTILL_MS;
         is_starting || self.renewed + self.inherited >= part
     }
 
@@ -156,6 +158,7 @@ mod tests {
             ("it has ended today", None, 3_000, 8_000, true),
             ("it has just begun", Some(noon), 0, 1_000, true),
             ("it stands still", yesterday, 5, 1_005, false),
+            ("it stands still since a false time", Some(UnixMillis(400 * DAY_MS)), 5, 1_005, false),
             ("the backlog has taken the pool", None, 5, 8_000, false),
             ("a follow-up waits behind that backlog", Some(noon), 5, 8_000, false),
         ] {
