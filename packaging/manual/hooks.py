@@ -20,13 +20,25 @@ COMMENT = re.compile(r"(?<!`)<!--.*?-->", re.DOTALL)
 SOURCE = "source/"
 
 
+def groups(part: str, prefix: str) -> list[Any]:
+    """A group for each third-level heading, with the pages that begin a list item."""
+    found = []
+    for section in part.split("\n### ")[1:]:
+        title = section.partition("\n")[0]
+        pages = re.findall(r"^- \[.*?\]\((\w+/[\w-]+\.md)\)", section, re.MULTILINE)
+        found.append({title: [prefix + page for page in pages]})
+    return found
+
+
 def menu(prefix: str) -> list[Any]:
-    """A contents page, then a group for each of its headings, with the pages that begin a list item."""
-    groups: list[Any] = [f"{prefix}README.md"]
-    for section in (DOCS / groups[0]).read_text(encoding="utf-8").split("\n## ")[1:]:
-        if pages := re.findall(r"^- \[.*?\]\((\w+/[\w-]+\.md)\)", section, re.MULTILINE):
-            groups.append({section.partition("\n")[0]: [prefix + it for it in pages]})
-    return groups
+    """A contents page, then a part for each of its second-level headings that has groups of pages."""
+    contents = f"{prefix}README.md"
+    items: list[Any] = [contents]
+    for part in (DOCS / contents).read_text(encoding="utf-8").split("\n## ")[1:]:
+        title = part.partition("\n")[0]
+        if children := groups(part, prefix):
+            items.append({title: children})
+    return items
 
 
 def on_config(config: Any) -> None:
