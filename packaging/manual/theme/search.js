@@ -12,6 +12,26 @@ const BEST_ANSWERS = [
   [/^(检查|结果)*互认$/, 'zh/clinical/recognition.html'],
   [/(拒绝|不同意|不愿意?)共享/, 'zh/clinical/consent.html#登记或解除禁止调阅'],
 ];
+/**
+ * Everyday wording, and the manual's words for it. A query is searched in both.
+ * @type {[RegExp, string][]}
+ */
+const SYNONYMS = [
+  [/片子|图片|影像(?=.不|加载|[太很好][慢卡])/g, '图像'],
+  [/病人/g, '患者'],
+  [/硬盘/g, '磁盘'],
+  [/登陆/g, '登录'],
+  [/看不了|看不到|无法打开|调不出来?|出不来/g, '打不开'],
+  [/登不上|登不进去?|登录不上|无法登录/g, '登录不了'],
+  [/起不来|无法启动/g, '启动不了'],
+  [/锁了|锁住/g, '被锁'],
+  [/找不到|搜不到/g, '查不到'],
+  [/[太好]慢|[很太]卡/g, '很慢'],
+  [/名字/g, '姓名'],
+  [/昏迷|抢救/g, '紧急调阅'],
+];
+/** These words make a question, and say nothing about its subject. */
+const QUESTION_WORDS = /怎么办|怎么回事|为什么|怎么|如何/g;
 const root = /** @type {HTMLScriptElement} */ (document.currentScript).src;
 const input = /** @type {HTMLInputElement} */ (document.querySelector('header input'));
 const results = /** @type {HTMLElement} */ (document.getElementById('search-results'));
@@ -30,11 +50,13 @@ function load() {
 }
 
 /**
- * The query's words. Chinese also counts in overlapping pairs of characters, so a question need not match as a whole.
+ * The query's words and their synonyms. Chinese also counts in overlapping pairs of characters, so a question need not match as a whole.
  * @param {string} query
  */
 function termsOf(query) {
-  const words = Array.from(query.normalize('NFKC').toLowerCase().match(/\p{sc=Han}+|[\w.-]+/gu) || []);
+  const typed = query.normalize('NFKC').toLowerCase().replace(QUESTION_WORDS, ' ');
+  const reworded = SYNONYMS.reduce((text, [wording, word]) => text.replace(wording, word), typed);
+  const words = Array.from(`${typed} ${reworded}`.match(/\p{sc=Han}+|[\w.-]+/gu) || []);
   const pairs = words.filter(it => /\p{sc=Han}/u.test(it)).flatMap(word => Array.from(word.slice(1), (_, at) => word.slice(at, at + 2)));
   return [...new Set([...words, ...pairs])];
 }
