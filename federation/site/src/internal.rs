@@ -257,6 +257,11 @@ pub fn export_refusals(site: &Site) -> ExportRefusals {
     }
 }
 
+/// Only for a benchmark's generated node: adds an old view to its audit trail. Sync the store afterwards.
+pub fn add_past_view(site: &Site, caller: &Caller, patient: Vec<Identifier>, time: UnixMillis) -> Result<()> {
+    site.users.audit.submit_past_view(caller, patient, time)
+}
+
 /// How many ledger entries may be pruned without leaving a gap in the site's own figures.
 pub async fn prunable_entries(site: &Site) -> crate::Result<tessera_consensus::LedgerSize> {
     site.register.save_counts().await
