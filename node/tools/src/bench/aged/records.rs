@@ -61,7 +61,9 @@ pub async fn trail(member: &Member, plan: Plan, time_of: impl Fn(u32) -> UnixMil
 }
 
 fn request(site: &Site, caller: &Caller) -> anyhow::Result<RetrievalRequest> {
-    let (ledger, record, study_uid) = (&site.base.ledger, RecordId::from_bytes([0; 16]), Uid::parse(&study_uid(0))?);
+    let ledger = &site.base.ledger;
+    let record = RecordId::from_bytes([0; 16]);
+    let study_uid = Uid::parse(&study_uid(0))?;
     let seen = ledger.seen().context("the node has no certificate")?;
     Ok(RetrievalRequest {
         version: v1::VERSION,
