@@ -84,7 +84,7 @@ impl Scene {
     fn new(peer: usize) -> Self {
         let world = World::new();
         world.prune(A);
-        let runtime: Arc<dyn Runtime> = world[A].runtime.clone();
+        let runtime: Arc<dyn Runtime> = world[A].host.runtime.clone();
         let archive = Arc::new(Archive {
             node: world[peer].id(),
             asker: world[A].id(),
