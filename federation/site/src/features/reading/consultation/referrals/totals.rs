@@ -68,7 +68,7 @@ impl Referrals {
         }
         let store = &self.cases.store;
         let revision = self.revision.load(Ordering::SeqCst);
-        let mark = SweepMark::new(store, "referral totals", &());
+        let mark = SweepMark::new(store, "referrals", &());
         // The release of a departed site removes its referrals without counting them. Its departure voids the mark.
         let can_use_stored = store.awaited_release.get() != Some(&true);
         let is_complete = can_use_stored && mark.get::<bool>(store)? == Some(true);
