@@ -13,7 +13,7 @@ use tessera_federation::outbox::SubmitOutcome;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
 use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 
-use super::harness::{A, B, CLINIC, SECOND_MS, World};
+use super::harness::{A, B, C, CLINIC, SECOND_MS, World, patient};
 use crate::ledger::{Ledger, PrunedEntries};
 use crate::lock;
 use crate::ports::{PeerError, PeerReply, Peers, Runtime};
@@ -83,6 +83,9 @@ impl Scene {
     /// Hospital A has pruned its ledger, and reaches only `peer`.
     fn new(peer: usize) -> Self {
         let world = World::new();
+        for number in [1, 2] {
+            world.grant(C, &patient(number));
+        }
         world.prune(A);
         let runtime: Arc<dyn Runtime> = world[A].host.runtime.clone();
         let archive = Arc::new(Archive {
