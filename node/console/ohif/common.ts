@@ -3,7 +3,6 @@ import { correctAreas } from './areas';
 import { calibrate } from './calibration';
 import { translate } from './chinese';
 import { config } from './config';
-import { reportFailures } from './failures';
 import { adaptMetadata } from './metadata';
 import { applyModalityLuts } from './modality_lut';
 import { orderSlices } from './order';
@@ -50,6 +49,5 @@ export function configure() {
   markSides();
   showScales();
   showProgress();
-  reportFailures();
   translate();
 }

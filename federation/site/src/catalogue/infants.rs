@@ -4,7 +4,6 @@
 
 use tessera_storage::engine::{Batch, View};
 
-use super::feed::Change;
 use super::{Catalogue, CatalogueError, Description, keys, queries, summary};
 
 /// A year in each unit of an age string.
@@ -40,14 +39,12 @@ impl Catalogue {
         if !is_infant_age(age) || keys::read::<bool>(self.view(), &mark_key(&object.study))?.is_some() {
             return Ok(());
         }
-        let mut batch = Batch::new();
-        if let Some(study) = queries::study(self.view(), &object.study)? {
-            if !summary::is_same_patient(self.view(), &study, object)? {
-                return Ok(());
-            }
-            // The mark may end the study's links, even if the object is a duplicate or is never filed.
-            Change::Study(object.study.clone()).note(&mut batch);
+        if let Some(study) = queries::study(self.view(), &object.study)?
+            && !summary::is_same_patient(self.view(), &study, object)?
+        {
+            return Ok(());
         }
+        let mut batch = Batch::new();
         keys::store(&mut batch, mark_key(&object.study), &true);
         self.submit(batch)?;
         Ok(())

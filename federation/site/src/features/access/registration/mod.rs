@@ -21,7 +21,7 @@ mod registrations;
 mod restore;
 mod site_share;
 mod withdrawal;
-pub(crate) mod worker;
+mod worker;
 
 use strum::{IntoStaticStr, VariantNames};
 use tessera_federation::history::Cause;
