@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { screenshot } from './chromium.mjs';
 import { button, enterCredentials, search, see, startDriver } from './console_driver.mjs';
 import { closeViewer, painted, removeWebGl, viewerFrame } from './viewer_driver.mjs';
+import { failedRequests, lightFailures } from './viewer_failures.mjs';
 import { knownTexts, namedFrame, outdatedPatches, readingLayouts } from './viewer_layouts.mjs';
 import { lightComparison, lightKnees, lightOnPhone, lightPhases, lightScales, lightViewer } from './viewer_light.mjs';
 import { lateAnswers } from './viewer_leaving.mjs';
@@ -153,6 +154,7 @@ async function drawing(hasWebGl) {
   await phases(viewer, shots);
   if (!hasWebGl) await knees(viewer, shots);
   if (!hasWebGl) await lateAnswers(viewer);
+  if (!hasWebGl) await failedRequests(viewer, shots);
   for (const check of [namedFrame, readingLayouts]) await check(viewer, shots);
   if (!hasWebGl) await outdatedPatches(viewer);
 }
@@ -185,7 +187,7 @@ async function clinician() {
   await page.addInitScript(removeWebGl);
   await enterCredentials(page, 'clinician', clinicianPassword);
   await search(page, patient.replace('VIEW1', 'VIEW2'));
-  for (const step of [lightViewer, lightKnees, lightPhases, lightScales, lightComparison, lightOnPhone]) await step(page, shots);
+  for (const step of [lightViewer, lightKnees, lightPhases, lightScales, lightFailures, lightComparison, lightOnPhone]) await step(page, shots);
 }
 
 await driver.run([knownTexts, clinician, keptViewer, withWebGl, withoutWebGl, lateStyleSheets, failingPage]);

@@ -1,4 +1,4 @@
-// Checks how series are described, ordered, windowed, paired and played, and which prior is compared: `node hanging.mjs`.
+// Checks how series are described, ordered, windowed, paired and played, which prior is compared, and how a failure is explained: `node hanging.mjs`.
 
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
-const modules = ['light/description', 'light/hanging', 'light/order', 'light/stack', 'light/windows', 'src/pages/consultation/comparison'];
+const modules = ['light/description', 'light/hanging', 'light/order', 'light/stack', 'light/windows', 'src/api/image_failure', 'src/pages/consultation/comparison'];
 const stdin = { contents: modules.map(name => `export * from './${name}';`).join(''), resolveDir: fileURLToPath(new URL('../../node/console', import.meta.url)) };
 const { outputFiles } = createRequire(join(cache, 'console/'))('esbuild').buildSync({ stdin, bundle: true, format: 'esm', write: false });
-const { bestPair, commonWindow, counterparts, describe, inOrder, layout, nextComparison, priorToCompare, sideConflict, Stack, Windows } =
+const { bestPair, causeOf, commonWindow, counterparts, describe, inOrder, layout, messageIn, nextComparison, priorToCompare, sideConflict, Stack, Windows } =
   await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
 
 const AXIAL = '1\\0\\0\\0\\1\\0';
@@ -184,6 +184,18 @@ for (const [name, clip, expected] of [
 ]) {
   assert.equal(frameAfter(1010, clip), expected, name);
 }
+
+// Why a request has failed.
+for (const [status, contentType, body, expected] of [
+  [500, 'text/plain; charset=utf-8', "cannot serve the object: it is damaged on this node's disk (pack 5)\n", 'lightDamaged'],
+  [500, 'text/plain', "cannot read the archive; see the node's log", 'lightFailed'],
+  [502, 'text/html', '<h1>Bad Gateway</h1>', 'lightNotArrived'],
+  [404, null, '', 'lightAbsent'],
+  [0, null, '', 'lightUnreachable'],
+]) {
+  assert.equal(causeOf({ status, message: messageIn(contentType, body) }), expected, `${status} ${body}`);
+}
+assert.equal(messageIn('text/html', '<h1>Bad Gateway</h1>'), '', "a proxy's page is not the node's message");
 
 // The prior. Its UID is its place in the node's ranking.
 const PASSED = { result: 'pass' };

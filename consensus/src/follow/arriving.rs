@@ -44,9 +44,10 @@ const BUCKET_BYTES_PER_MS: u64 = 256;
 const PATIENCE_MS: u64 = 600_000;
 /// A snapshot that was offered before the entries came is asked for anew after this: peers keep each for a while only.
 const FRESH_MS: u64 = 300_000;
-/// A download waits for silent peers for this fraction of the time that it has taken, and at most for the time below,
-/// which leaves a newer snapshot some of [`PATIENCE_MS`].
+/// A download waits for unresponsive peers for its elapsed time divided by this.
 const SILENCE_DIVISOR: u64 = 10;
+/// The upper limit of that wait. It is below the no-progress timeout, [`PATIENCE_MS`], so that there is still time to
+/// switch to a newer snapshot before the download is abandoned.
 const SILENCE_MS_MAX: u64 = 480_000;
 
 /// Nodes of the tree in one answer.
@@ -218,7 +219,8 @@ impl Arriving {
     /// Whether to ask the silent peers again before giving this snapshot up. A newer one differs in nearly every bucket, so
     /// a download of days would otherwise start again whenever the line fails for a moment.
     fn awaits_silent_peers(&self, now: UnixMillis) -> bool {
-        let (Some(offer), Some(moved)) = (&self.offer, self.moved) else { return false };
+        let Some(offer) = &self.offer else { return false };
+        let Some(moved) = self.moved else { return false };
         let wait_ms = (moved.since(offer.since) / SILENCE_DIVISOR).min(SILENCE_MS_MAX);
         !self.silent.is_empty() && now.since(moved) < wait_ms
     }

@@ -52,6 +52,7 @@ pub use crate::features::recognition::assumptions::{Assumption, assumption_of, r
 pub use crate::features::recognition::check::lines_about_sites;
 pub use crate::features::recognition::decisions::still_offered;
 pub use crate::features::recognition::meaning::order_with_modality;
+pub use crate::features::registration::worker::pause_to_report;
 pub use crate::features::reports::feed::{last_under_placeholder, texts_before};
 pub use crate::features::reports::withdrawn_findings::{
     has_withdrawn_finding, keep_withdrawal_marks, without_withdrawn_findings,
@@ -254,6 +255,11 @@ pub fn export_refusals(site: &Site) -> ExportRefusals {
         ledger: site.base.ledger.clone(),
         clock: site.base.clock.clone(),
     }
+}
+
+/// Only for a benchmark's generated node: adds an old view to its audit trail. Sync the store afterwards.
+pub fn add_past_view(site: &Site, caller: &Caller, patient: Vec<Identifier>, time: UnixMillis) -> Result<()> {
+    site.users.audit.submit_past_view(caller, patient, time)
 }
 
 /// How many ledger entries may be pruned without leaving a gap in the site's own figures.

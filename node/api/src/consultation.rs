@@ -502,9 +502,9 @@ pub struct CaseEvent {
     pub text: String,
     /// The number of the assignment that it is about.
     pub assignment: Option<u32>,
-    /// For `reported`, the report's status; for `declined` by the expert's node, the code of an exclusion; for `phoned`,
-    /// who was called and when; for a changed study, its UID; for the node's `note` of a withdrawn critical finding, the
-    /// report's version.
+    /// For `reported`, the report's status; for `declined` by the expert's node, the code of an exclusion, or
+    /// `images-missing` or `images-resent` if the requester lacked the study; for `phoned`, who was called and when; for
+    /// a changed study, its UID; for the node's `note` of a withdrawn critical finding, the report's version.
     pub detail: Option<String>,
     pub key_image: Option<KeyImage>,
     /// For `returned`.

@@ -20,6 +20,14 @@ pub struct MissingImages {
     /// Packs that are read from the copy until they are back.
     pub pending_packs: u64,
     pub pending_bytes: u64,
+    /// Studies that the ledger has, and whose records the restore lost wholly or partly. They must be sent again too,
+    /// but the node cannot list them.
+    #[serde(default)]
+    pub lost_study_count: u64,
+    /// Says when those studies were registered.
+    #[serde(default)]
+    #[schema(value_type = Option<crate::message::MessageSchema>)]
+    pub lost_studies_warning: Option<Message>,
 }
 
 /// A study whose records were restored without all of its images.

@@ -277,6 +277,7 @@ pub struct OrderCheck {
     #[serde(default)]
     pub reactions: Vec<crate::screening::ContrastRecord>,
     /// Set if a candidate is recognisable. The same patient and item get the same prompt for 24 hours.
+    /// A check that could not be made may therefore show the order's earlier prompt.
     pub prompt: Option<Prompt>,
     /// For an order with several examinations: the check of each, with its own prompt. No study stands for the whole
     /// order, so that has the state `unknown-item` and no prompt.

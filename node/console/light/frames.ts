@@ -7,6 +7,9 @@ const IN_FLIGHT_MAX = 5;
 
 export interface Job {
   key: string;
+  study: string;
+  /** The key of the frame's original, which its drafts share. */
+  frame: string;
   load: (signal: AbortSignal) => Promise<Picture>;
 }
 
@@ -29,11 +32,17 @@ export class Frames {
   private readonly wishes = new Map<object, Wish>();
   /** A failed frame is not requested again until this is cleared. */
   readonly failures = new Map<string, unknown>();
+  /** The study of each frame that has failed, and has not loaded since in any quality. */
+  private readonly unloaded = new Map<string, string>();
   /** How long the last frame of each quality took. */
   readonly tookMs = { original: 0, draft: Infinity };
 
   get({ key }: Job): Picture | undefined {
     return this.cache.get(key);
+  }
+
+  lacksFramesOf(study: string): boolean {
+    return [...this.unloaded.values()].includes(study);
   }
 
   /** Replaces the pane's earlier wish. */
@@ -48,7 +57,7 @@ export class Frames {
 
   discard(): void {
     this.inFlight.forEach(it => it.abort());
-    for (const map of [this.cache, this.inFlight, this.wishes, this.failures]) map.clear();
+    for (const map of [this.cache, this.inFlight, this.wishes, this.failures, this.unloaded]) map.clear();
     this.bytes = 0;
   }
 
@@ -74,14 +83,17 @@ export class Frames {
     this.inFlight.delete(key);
   }
 
-  private async load({ key, load }: Job): Promise<void> {
+  private async load({ key, study, frame, load }: Job): Promise<void> {
     const [request, began] = [new AbortController(), performance.now()];
     this.inFlight.set(key, request);
     const result = await load(request.signal).catch((error: unknown) => ({ error }));
     if (request.signal.aborted) return;
     this.inFlight.delete(key);
-    if ('error' in result) this.failures.set(key, result.error);
-    else {
+    if ('error' in result) {
+      this.failures.set(key, result.error);
+      if (!this.cache.has(frame)) this.unloaded.set(frame, study);
+    } else {
+      this.unloaded.delete(frame);
       this.tookMs[result.quality] = performance.now() - began;
       this.store(key, result);
     }

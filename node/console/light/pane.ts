@@ -183,18 +183,21 @@ export class Pane {
   }
 
   /** Unchanged text is left alone, or the delay before "Loading" would start again. */
-  private drawStatus(): void {
+  drawStatus(): void {
     const { error, isBusy, shown, unlisted } = this.stack;
-    const problem = !!error && this.source.explain(error);
-    const cautions = [unlisted > 0 && t('unlisted', { count: unlisted }), this.isBeyond && t('beyond')];
+    const problem = !!error && t('unopened', { reason: this.source.explain(error) });
+    const detail = !!error && this.source.detail?.(error);
+    const isIncomplete = !error && this.host.frames.lacksFramesOf(this.source.uid);
+    const cautions = [isIncomplete && t('unloaded'), unlisted > 0 && t('unlisted', { count: unlisted }), this.isBeyond && t('beyond')];
     const waiting = !error && (isBusy ? t('loading') : shown?.picture.quality === 'draft' && this.needs().isMeasuring && t('awaitsOriginal'));
-    const text = joined([problem, waiting, ...cautions]);
+    const text = joined([problem, detail, waiting, ...cautions]);
     if (text === this.statusText) return;
     this.statusText = text;
     fill(
       this.status,
       ...[...cautions, problem].map(it => it && el('p', { role: 'alert' }, it)),
       problem && button(t('retry'), () => this.stack.retry()),
+      detail && el('samp', { lang: 'en' }, detail),
       waiting && el('p', { role: 'status' }, waiting),
     );
   }

@@ -78,6 +78,8 @@ export interface Source {
   draft(series: Series, slice: Slice, rendering: Rendering, signal: AbortSignal): Promise<Response>;
   samples(series: Series, slice: Slice, signal: AbortSignal): Promise<Response>;
   explain(error: unknown): string;
+  /** The node's own message, which is in English. */
+  detail?(error: unknown): string;
 }
 
 export const describeIn = (source: Source, series: Series, attributes: Attributes = {}): Description =>

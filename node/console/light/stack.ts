@@ -67,7 +67,7 @@ export class Stack {
     private readonly source: Source,
     readonly series: Series,
     private readonly frames: Frames,
-    private readonly pane: { needs(): Needs; draw(): void; onListed(hasMoved: boolean): void; onPlayed(): void },
+    private readonly pane: { needs(): Needs; draw(): void; drawStatus(): void; onListed(hasMoved: boolean): void; onPlayed(): void },
     start?: Slice,
   ) {
     const first = start ?? series.cover;
@@ -151,7 +151,9 @@ export class Stack {
     const ask = (urgent: Job[], neighbours: Job[] = []): void =>
       this.frames.request(this.pane, { urgent, neighbours, parallel: this.source.isArriving ? PRELOADS_ARRIVING_MAX : PRELOADS_MAX, onChange });
     const onChange = (): void => {
-      if (isSettled || this.isClosed) return;
+      if (this.isClosed) return;
+      // A neighbour may have failed.
+      if (isSettled) return this.pane.drawStatus();
       this.frameError = this.frames.failures.get(wanted.key);
       isSettled = !!this.frameError || this.has(wanted, slice);
       this.show(slice, needs);
@@ -172,9 +174,10 @@ export class Stack {
   private jobs(slice: Slice, { window = this.windows.of(slice), isZoomed, isMeasuring }: Needs): Record<'original' | 'best' | 'sharp' | 'small', Job> {
     const [{ source, series }, { side = Infinity }] = [this, slice];
     const key = `${source.uid}/${series.uid}/${sliceKey(slice)}`;
+    const identity = { study: source.uid, frame: key };
     const draft = (size: number): Job =>
-      ({ key: `${key}?${renderingQuery({ size, window })}`, load: signal => source.draft(series, slice, { size, window }, signal).then(readDraft) });
-    const original: Job = { key, load: signal => source.samples(series, slice, signal).then(readOriginal) };
+      ({ ...identity, key: `${key}?${renderingQuery({ size, window })}`, load: signal => source.draft(series, slice, { size, window }, signal).then(readDraft) });
+    const original: Job = { ...identity, key, load: signal => source.samples(series, slice, signal).then(readOriginal) };
     const sharp = draft(isZoomed && side > SIZE ? SIZE_ZOOMED : SIZE);
     return { original, best: source.isFilm && !isMeasuring ? sharp : original, sharp, small: draft(side > SIZE_SMALL ? SIZE_SMALL : SIZE) };
   }

@@ -54,6 +54,8 @@ const TEXT = {
   level: ['层位 {mm} mm', 'Position {mm} mm'],
   windowValues: ['窗宽 {width} 窗位 {centre}', 'W {width} L {centre}'],
   beyond: ['已超出该序列的扫描范围', 'This series does not reach that level'],
+  unopened: ['图像未能打开：{reason}', 'The image cannot be opened. {reason}'],
+  unloaded: ['检查不完整：部分图像未能加载，翻到该图像时可重试', 'Incomplete study: some images could not be loaded. Turn to one to try again'],
   unlisted: ['本序列另有 {count} 个文件尚未收到，层面可能不连续', 'Slices may be missing: {count} more files of this series have not arrived'],
 
   sideL: ['左侧', 'Left side'],

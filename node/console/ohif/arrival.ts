@@ -1,6 +1,8 @@
 // Watches the studies that the viewer has opened: covers a closed one, and marks an incomplete one.
 import { type Closure, CLOSURES_CHANNEL } from '../src/api/viewer_messages';
-import { create, frame, parameter, say, type Wording } from './page';
+import { hasFailures } from './failures';
+import { createBanner, setCover, showBanner } from './notices';
+import { parameter, say, type Wording } from './page';
 import { onRequest } from './requests';
 
 /** The node's last answer about a study. */
@@ -40,46 +42,21 @@ function makeCover() {
     'signed-out': ['登录已失效。在控制台重新登录后可继续查看。', 'Your session has ended. Sign in to the console again to continue.'],
     absent: ['本院当前无法显示该检查，请在控制台重新调阅。', 'The study is not available here. Open it again from the console.'],
   };
-  const cover = document.createElement('dialog');
-  cover.id = 'tessera-closed';
-  cover.setAttribute('role', 'alertdialog');
-  cover.style.cssText = `position: fixed; inset: 0; z-index: 2147483647; width: 100vw; height: 100vh; max-width: none;
-    max-height: none; margin: 0; padding: 24px; box-sizing: border-box; border: 8px solid #c62828; display: grid; gap: 28px;
-    place-content: center; justify-items: center; background: #111; color: #fff; text-align: center;
-    white-space: pre-line; font: 20px/1.6 sans-serif`;
-  const [title, text, again] = [create('h1'), create('p'), create('a')];
-  cover.append(title, text, again);
-  title.style.cssText = 'font-size: 28px; font-weight: 600; color: #ff8a80';
-  again.style.cssText = 'padding: 6px 20px; border: 1px solid; border-radius: 6px';
-  again.textContent = say('重新加载', 'Reload');
 
   /** @param isOther The address does not name the study. */
   return (reason: string | undefined, isOther: boolean, address: string) => {
-    if (!reason) {
-      cover.close();
-      return cover.remove();
-    }
-    const lines = say(...(reasons[reason] ?? reasons.restricted));
+    if (!reason) return setCover('closure');
+    const text = say(...(reasons[reason] ?? reasons.restricted));
     const heading = isOther
       ? say('本窗口打开过的另一项检查已停止显示', 'Another study that was opened in this window is no longer shown')
       : say('影像已停止显示', 'The images are no longer shown');
-    if (cover.open && text.textContent === lines && title.textContent === heading) return;
-    [title.textContent, text.textContent] = [heading, lines];
-    again.setAttribute('href', frame?.getAttribute('src') ?? address);
-    if (cover.open) return;
-    document.documentElement.append(cover);
-    cover.showModal();
+    setCover('closure', { heading, text, address });
   };
 }
 
 // Returns a function that marks the studies that have not arrived completely, or whose state is unknown.
 function arrivalBanner() {
-  const banner = document.createElement('div');
-  banner.id = 'tessera-arrival';
-  banner.setAttribute('role', 'status');
-  banner.style.cssText = `position: fixed; bottom: 40px; left: 50%; transform: translateX(-50%); z-index: 2147483647;
-    width: max-content; max-width: 90vw; padding: 6px 14px; border-radius: 6px; pointer-events: none;
-    text-align: center; white-space: pre-line; font: 600 14px/1.4 sans-serif`;
+  const banner = createBanner('tessera-arrival', 'status');
   const texts: Record<string, (count: string, study: Study) => string> = {
     arriving: count => say(`检查不完整：正在传输，已收到 ${count} 个文件`, `Incomplete study: ${count} files have arrived`),
     interrupted: count =>
@@ -102,9 +79,8 @@ function arrivalBanner() {
     const marked = [...statuses, ...deleted, ...lacking, ...outgrown, ...unconfirmed].filter(status => status.state in texts);
     if (!marked.length) return banner.remove();
     const isInterrupted = marked.some(status => status.state === 'interrupted');
-    Object.assign(banner.style, isInterrupted ? { background: '#c62828', color: '#fff' } : { background: '#ffd54a', color: '#000' });
     banner.textContent = [...new Set(marked.map(it => texts[it.state]?.(`${it.objects_here}/${it.objects_total}`, it)))].join('\n');
-    document.documentElement.append(banner);
+    showBanner(banner, isInterrupted ? 'error' : 'warning');
   };
 }
 
@@ -155,7 +131,7 @@ export function watchStudies() {
     const [all, current] = [[...studies.values()], named()];
     const closed = all.filter(it => it.state === 'closed');
     const [own, other] = [closed.find(it => current.includes(it.uid)), closed.find(it => it.stamp)];
-    const otherwise = isSignedOut ? 'signed-out' : isNotFound() ? 'absent' : undefined;
+    const otherwise = isSignedOut ? 'signed-out' : isNotFound() && !hasFailures() ? 'absent' : undefined;
     cover(own || other ? (own ?? other)?.reason ?? 'restricted' : otherwise, !own && !!other, address.href);
     banner(all.filter(it => it.page === address.search || current.includes(it.uid)));
   }

@@ -3,6 +3,7 @@ import { correctAreas } from './areas';
 import { calibrate } from './calibration';
 import { translate } from './chinese';
 import { config } from './config';
+import { reportFailures } from './failures';
 import { adaptMetadata } from './metadata';
 import { applyModalityLuts } from './modality_lut';
 import { orderSlices } from './order';
@@ -49,5 +50,6 @@ export function configure() {
   markSides();
   showScales();
   showProgress();
+  reportFailures();
   translate();
 }

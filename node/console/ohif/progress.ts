@@ -1,4 +1,5 @@
 // Says how far an opening has come. OHIF's page is black until it has started, and a pane until its image has arrived.
+import { hasFailures } from './failures';
 import { addStyle, create, frame, parameter, say } from './page';
 import { allPanes, hasPanes } from './panes';
 import { onRequest } from './requests';
@@ -58,7 +59,7 @@ function currentStep(series: Requests, frames: Requests): Step | undefined {
   if (panes.some(pane => pane.series)) return undefined;
   const { sent, ended } = series;
   if (series.arePending) return { text: say(`正在读取序列（${ended}/${sent}）…`, `Reading the series (${ended} of ${sent})…`), done: ended / sent || undefined };
-  return panes.length ? undefined : { text: say('正在打开检查…', 'Opening the study…') };
+  return panes.length || hasFailures() ? undefined : { text: say('正在打开检查…', 'Opening the study…') };
 }
 
 export function showProgress() {

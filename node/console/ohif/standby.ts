@@ -21,12 +21,12 @@ export function standBy() {
     request.addEventListener('loadend', () => requests--, { once: true });
   }, { once: true }));
 
-  /** OHIF keeps its loading screen if a request for attributes fails. Reloads once for an address if it waits for nothing. */
+  /** OHIF can stop halfway through an opening. Reloads once for an address if it waits for nothing, and no failure is shown. */
   function reloadIfStalled() {
     const [address, ownTurn] = [frame?.getAttribute('data-address') ?? '', turn];
     let idleSeconds = 0;
     const timer = setInterval(() => {
-      const isOver = document.querySelector(`${PANE}, #tessera-closed`);
+      const isOver = document.querySelector(`${PANE}, #tessera-closed, #tessera-failure`);
       if (isOver || ownTurn !== turn || frame?.getAttribute('data-reloaded') === address) return clearInterval(timer);
       idleSeconds = requests ? 0 : idleSeconds + 1;
       if (idleSeconds < STALL_SECONDS) return;

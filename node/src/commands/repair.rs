@@ -47,10 +47,17 @@ pub async fn missing_images(options: cli::MissingImages) -> anyhow::Result<()> {
     }
     missing.studies.iter().for_each(|it| tell!("{}", it.message()));
     let (studies, others) = (missing.study_count, missing.other_objects);
-    tell!(
-        "Studies to send again: {studies}. Other missing objects: {others}. Packs to copy back: {}.",
-        missing.pending_packs
-    );
+    let packs = missing.pending_packs;
+    if let Some(warning) = &missing.lost_studies_warning {
+        tell!("{}", warning.clone());
+        // A study can be both listed and counted as lost.
+        let at_least = studies.max(missing.lost_study_count);
+        tell!(
+            "Studies to send again: at least {at_least}. Other missing objects: {others}. Packs to copy back: {packs}."
+        );
+    } else {
+        tell!("Studies to send again: {studies}. Other missing objects: {others}. Packs to copy back: {packs}.");
+    }
     if missing.is_searching {
         tell!("the node is still looking for incomplete studies; retry later");
     }

@@ -29,6 +29,12 @@ pub fn registered(driver: &Driver) -> Attempt<u64> {
     Ok(studies)
 }
 
+/// How many studies the city has retrieved from its PACS.
+pub fn retrieved(driver: &Driver) -> Attempt<u64> {
+    let status = driver.status(Host::City)?;
+    Ok(list(&status["harvests"]).iter().map(|harvest| count(&harvest["pinned"])).sum())
+}
+
 /// Waits for as long as the backfill makes progress.
 pub fn await_end(driver: &Driver, truth: &Truth) -> Attempt {
     let (size, mut done) = (size(truth), 0);

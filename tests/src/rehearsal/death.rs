@@ -67,8 +67,11 @@ fn fill_the_gap(
     compare_acknowledged(driver, truth, death, work)?;
     death.tail.iter().for_each(|event| event.record(truth));
     if death.successor == Successor::EmptyMachine {
-        let deleted = death.tail.iter().map(|it| lock(&driver.sent).delete_images(it.person(), &work.copy_lost));
-        let (deleted, imported) = (deleted.sum::<usize>() as u64, alliance.import_from(old)?);
+        let mut deleted = 0;
+        for event in &death.tail {
+            deleted += lock(&driver.sent).delete_images(event.person(), &work.copy_lost) as u64;
+        }
+        let imported = alliance.import_from(old)?;
         if imported < deleted {
             return Err(format!("{imported} of the {deleted} images that only the old machine has were imported"));
         }

@@ -118,6 +118,8 @@ impl Case {
         let lost = |status: &Value| warns(status, "2 studies that this hospital registered");
         let status = self.node().await_status("what the copy lacks to be said", lost);
         assert!(warns(&status, "older backup"), "{status:#}");
+        let missing = self.node().run(&["missing-images"]).success();
+        missing.says("2 studies that this hospital registered").says("send again: at least 2.");
         let all = [self.study(BEFORE).len(), self.study(WAITING).len(), self.study(AFTER).len()].map(|n| n as u64);
         for (which, objects) in [BEFORE, WAITING, AFTER].into_iter().zip(all) {
             assert_eq!(self.seen_by_other(which), [objects], "what the ledger has remains");

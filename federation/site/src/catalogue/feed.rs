@@ -16,6 +16,7 @@ use tessera_federation::RecognitionId;
 use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Engine, EngineError, Operation, Ticket};
 
+use super::LocalPatient;
 use super::keys::{CATALOGUE, load, store};
 use crate::ports::Runtime;
 use crate::retry::{Backoff, ROUND_PAUSE, Round, retry_on_error};
@@ -42,6 +43,8 @@ pub(crate) enum Change {
     Prompt(RecognitionId),
     /// The prompts whose examination a study performed, or its booking and what its referrer is told.
     Tied(String),
+    /// A study of this patient was deleted or moved, so that its record no longer leads to the patient.
+    Left(LocalPatient),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::EnumIter)]
@@ -69,7 +72,8 @@ impl Follower {
 }
 
 impl Change {
-    /// Adds the change to the feed when the batch is submitted. Writing a study or a hold does this by itself.
+    /// Adds the change to the feed when the batch is submitted. Writing a study or a hold does this by itself, and
+    /// so does taking a study from its patient.
     pub fn note(&self, batch: &mut Batch) {
         store(batch, FEED.to_vec(), self);
         batch.delete(CATALOGUE, FEED);
@@ -78,6 +82,7 @@ impl Change {
     fn of(operation: Operation<'_>) -> Option<Self> {
         let uid = match operation {
             Operation::Put { table: CATALOGUE, key: FEED, value } => return load(value).ok(),
+            Operation::Delete { table: CATALOGUE, key: [b'p', rest @ ..] } => return patient_in(rest).map(Self::Left),
             Operation::Put { table: CATALOGUE, key: [b'A' | b'c', rest @ ..], .. }
             | Operation::Delete { table: CATALOGUE, key: [b'c', rest @ ..] } => rest.split(|it| *it == 0).next()?,
             _ => return None,
@@ -123,6 +128,13 @@ fn number_of(key: &[u8]) -> u64 {
     key.last_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
+/// The patient in `<issuer>\0<id>\0<study>`, a key of the index by patient.
+fn patient_in(key: &[u8]) -> Option<LocalPatient> {
+    let (issuer, rest) = std::str::from_utf8(key).ok()?.split_once('\0')?;
+    let (patient_id, _study) = rest.rsplit_once('\0')?;
+    Some(LocalPatient { issuer: issuer.to_owned(), patient_id: patient_id.to_owned() })
+}
+
 impl Feed {
     pub(super) fn new(engine: Arc<dyn Engine>) -> Self {
         Self { engine, state: Mutex::default(), grew: Event::new() }
@@ -165,7 +177,8 @@ impl Feed {
         Ok(ticket)
     }
 
-    /// Enters a change that has no batch. On a full disk, only the running followers learn of it.
+    /// Enters a change that has no batch. A crash before this loses it, and on a full disk only the running followers
+    /// learn of it. A change that is stored belongs in its batch: see [`Change::note`].
     pub fn add(&self, change: &Change) {
         let mut batch = Batch::new();
         change.note(&mut batch);

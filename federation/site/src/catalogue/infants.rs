@@ -4,6 +4,7 @@
 
 use tessera_storage::engine::{Batch, View};
 
+use super::feed::Change;
 use super::{Catalogue, CatalogueError, Description, keys, queries, summary};
 
 /// A year in each unit of an age string.
@@ -39,12 +40,14 @@ impl Catalogue {
         if !is_infant_age(age) || keys::read::<bool>(self.view(), &mark_key(&object.study))?.is_some() {
             return Ok(());
         }
-        if let Some(study) = queries::study(self.view(), &object.study)?
-            && !summary::is_same_patient(self.view(), &study, object)?
-        {
-            return Ok(());
-        }
         let mut batch = Batch::new();
+        if let Some(study) = queries::study(self.view(), &object.study)? {
+            if !summary::is_same_patient(self.view(), &study, object)? {
+                return Ok(());
+            }
+            // The mark may end the study's links, even if the object is a duplicate or is never filed.
+            Change::Study(object.study.clone()).note(&mut batch);
+        }
         keys::store(&mut batch, mark_key(&object.study), &true);
         self.submit(batch)?;
         Ok(())

@@ -3,6 +3,7 @@
 use tessera_storage::engine::{Batch, View};
 
 use super::declared::{self, Listing, State};
+use super::feed::Change;
 use super::keys::CATALOGUE;
 use super::phases::reopened_key;
 use super::{
@@ -83,6 +84,8 @@ pub(crate) fn after_listing(view: &dyn View, study: &StudyRecord, site: &str, li
 /// Gives a study to the site of its first image, and has any record of it withdrawn. The caller stores it.
 pub(super) fn pass_to(site: &str, image: &Description, study: &mut StudyRecord, batch: &mut Batch) {
     let description = Description { issuer: image.issuer.clone(), ..image.with_patient_of(&study.description) };
+    // The same patient ID may be another patient's at the new site, although the study's index key stays.
+    Change::Left(study.patient.clone()).note(batch);
     summary::replace_description(study, description, batch);
     site.clone_into(&mut study.site);
     holds::add_correction(batch, &image.study);

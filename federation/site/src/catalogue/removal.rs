@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use tessera_storage::engine::{Batch, View};
 
+use super::feed::Change;
 use super::keys::{CATALOGUE, PAGE, key, load, object_key, store, study_key};
 use super::{
     Catalogue, CatalogueError, ObjectRecord, Phase, RECEIVING_MAX, STUDY_OBJECTS_MAX, StudyRecord, Totals, holds,
@@ -97,6 +98,7 @@ pub(crate) fn finish(view: &dyn View, uid: &str, batch: &mut Batch) -> Result<bo
     b"ce".iter().try_for_each(|kind| delete_below(view, *kind, uid, batch))?;
     let totals = queries::totals(view)?;
     put_totals(batch, &Totals { studies: totals.studies.saturating_sub(1), ..totals });
+    Change::Study(uid.to_owned()).note(batch);
     Ok(true)
 }
 

@@ -53,8 +53,9 @@ pub struct LookupBudget {
 
 impl LookupBudget {
     pub(crate) fn open(allowances: Arc<Allowances>, store: Arc<Store>) -> Result<Self> {
-        let spent = Mutex::new(KEYS_SPENT.get(&store, &())?.unwrap_or_default());
-        Ok(Self { allowances, store, spent, demand: Mutex::default(), refusals: AtomicU64::new(0) })
+        let spent: Spent = KEYS_SPENT.get(&store, &())?.unwrap_or_default();
+        let demand = Mutex::new(Demand::resumed(spent.resets_at(), spent.used(Pool::Backfill)));
+        Ok(Self { allowances, store, spent: Mutex::new(spent), demand, refusals: AtomicU64::new(0) })
     }
 
     /// `None` if no budget applies: on a node on its own, and on a regulator's.
@@ -109,7 +110,17 @@ impl LookupBudget {
 
     /// Sets whether follow-ups wait for keys, which then go before other background work.
     pub(crate) fn set_follow_ups_waiting(&self, is_any_waiting: bool) {
-        lock(&self.demand).do_follow_ups_wait = is_any_waiting;
+        let now = self.allowances.now();
+        lock(&self.demand).set_waiting(is_any_waiting, now);
+    }
+
+    /// Whether follow-ups are renewing their keys today, which leaves other background work fewer than usual.
+    pub(crate) fn is_renewing(&self) -> Result<bool> {
+        let Some(usage) = self.usage()? else { return Ok(false) };
+        let now = self.allowances.now();
+        let mut demand = lock(&self.demand);
+        demand.roll(usage.resets_at);
+        Ok(demand.is_renewing(usage.backfill, now))
     }
 
     /// Restarts the count, because a false day would not end.

@@ -66,7 +66,7 @@ impl Base {
         let clock = Arc::new(Clock::open(setup.clock.clone(), runtime.clone(), store.clone())?);
         let ledger = Arc::new(Ledger::new(setup.replica.clone(), setup.node, setup.role, setup.domain.clone()));
         let changes = Arc::new(AccessChanges::new(ledger.clone(), ports.transfers.clone()));
-        let pruned = Arc::new(PrunedEntries { ledger: ledger.clone(), peers, runtime });
+        let pruned = Arc::new(PrunedEntries::new(ledger.clone(), peers, runtime));
         let commands = Arc::new(Commands::open(setup.outbox.clone(), store.clone(), ledger.clone())?);
         let documents =
             Arc::new(Documents { commands: commands.clone(), ledger: ledger.clone(), runtime: ports.runtime.clone() });

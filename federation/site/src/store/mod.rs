@@ -56,6 +56,8 @@ pub struct Store {
     pub(crate) exchanged: crate::retry::Trigger,
     /// The sites that have left this node, each with the name of its new one.
     pub(crate) moved_sites: std::sync::OnceLock<Vec<(tessera_consensus::SiteId, String)>>,
+    /// Whether a moved site's data was still here at the start. Its release may then delete records in this run.
+    pub(crate) awaited_release: std::sync::OnceLock<bool>,
     engine: Arc<dyn Engine>,
     vault: Vault,
 }
@@ -67,6 +69,7 @@ impl Store {
             wakeups: Default::default(),
             exchanged: Default::default(),
             moved_sites: Default::default(),
+            awaited_release: Default::default(),
             engine,
             vault,
         })

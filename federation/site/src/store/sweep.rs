@@ -28,8 +28,8 @@ struct StoredMark {
     progress: Vec<u8>,
 }
 
-/// Keeps a sweep's progress across restarts. A restore, an upgrade or the import of a site voids it, because each
-/// brings records that the feature has not seen being written.
+/// Keeps a sweep's progress across restarts. A restore, an upgrade or a site's move voids it, because each
+/// changes records without the feature seeing it.
 #[derive(Clone)]
 pub(crate) struct SweepMark {
     name: &'static str,

@@ -1,6 +1,7 @@
 //! The requests to the core and the rows that a patient's history takes.
 
-use super::harness::{A, CLINIC, World, image_of, patient};
+use super::harness::{A, CLINIC, World, error_code, image_of, patient, ready};
+use crate::features::audit::Occasion;
 use crate::lock;
 
 #[test]
@@ -34,4 +35,29 @@ fn a_history_reads_no_more_rows_among_more_patients() {
         node.host.disk.reads() - before
     });
     assert!(many < few + 10, "{few} rows, and then {many}");
+}
+
+#[test]
+fn a_lookup_asks_an_unreachable_core_once_however_many_identifiers_are_linked() {
+    let world = World::with_study();
+    let clinic = &world[CLINIC];
+    let caller = clinic.caller();
+    let persons = &clinic.lookups.persons;
+    clinic.load_rows(&["TRIAL,2,resident,110101199003070003"]);
+    world.network.set_down(true);
+    let requests_until = |error: Option<&str>| {
+        assert_eq!(error, Some("keys.core_unreachable"));
+        std::mem::take(&mut *lock(&world.network.evaluations))
+    };
+    *lock(&world.network.evaluations) = 0;
+    let once = requests_until(error_code(ready(persons.look_up_unsynced(&caller, &patient(3)))));
+    assert!(once > 0);
+
+    let linked = patient(2);
+    let order_check = error_code(ready(persons.look_up_unsynced(&caller, &linked)));
+    assert_eq!(requests_until(order_check), once);
+    let history = error_code(ready(persons.look_up_for_history(&caller, &linked)));
+    assert_eq!(requests_until(history), once);
+    let withdrawal = error_code(ready(persons.look_up(&caller, &linked, Occasion::Revocation)));
+    assert_eq!(requests_until(withdrawal), once);
 }

@@ -124,16 +124,6 @@ fn a_recent_case_or_referral_keeps_all_of_its_patients_studies() {
 }
 
 #[test]
-fn a_moved_study_still_leads_to_its_former_patient() {
-    let world = world_with(&[OLD]);
-    let node = &world[A];
-    let former = || node.identity.identities.former_patients("1.5.1").unwrap();
-    assert!(former().is_empty());
-    move_study(node, 1, 11);
-    assert!(former().contains(&identifier(&typed(1))));
-}
-
-#[test]
 fn a_hold_follows_merges_and_moves_and_blocks_no_correction() {
     let world = world_with(&[OLD; 6]);
     let (node, caller) = (&world[A], world[A].caller());

@@ -1,6 +1,7 @@
 // The routes behind the light viewer. They stand beside DICOMweb, so the OpenAPI document lacks them.
 import { type Listing, renderingQuery, type Series, type Slice, type Source, type Stated } from '../../light/source';
 import { sessionEvents } from './client';
+import { type Failure, messageIn } from './image_failure';
 
 /** A busy node answers 503 at once, and is asked again for this long. */
 const [BUSY_MS, RETRY_MS] = [3000, 500];
@@ -30,13 +31,20 @@ export interface Outline extends Record<'patient_name' | 'patient_id' | 'sex' | 
 }
 
 class StatusError extends Error {
-  constructor(readonly status: number) {
-    super(`HTTP ${status}`);
+  constructor(readonly failure: Failure) {
+    super(`HTTP ${failure.status}`);
   }
 }
 
+export const failureOf = (error: unknown): Failure => (error instanceof StatusError ? error.failure : { status: 0, message: '' });
+
 /** 0 if the node has not answered. */
-export const statusOf = (error: unknown) => (error instanceof StatusError ? error.status : 0);
+export const statusOf = (error: unknown) => failureOf(error).status;
+
+async function errorOf(response: Response) {
+  const body = await response.text().catch(() => '');
+  return new StatusError({ status: response.status, message: messageIn(response.headers.get('Content-Type'), body) });
+}
 
 async function get(path: string, options?: RequestInit): Promise<Response> {
   const began = performance.now();
@@ -45,7 +53,7 @@ async function get(path: string, options?: RequestInit): Promise<Response> {
     const response = await fetch(`/dicom-web/studies/${path}`, { cache: 'no-store', ...options });
     if (response.ok) return response;
     if (response.status === 401) sessionEvents.dispatchEvent(new Event('stale'));
-    if (response.status !== 503 || performance.now() - began > BUSY_MS) throw new StatusError(response.status);
+    if (response.status !== 503 || performance.now() - began > BUSY_MS) throw await errorOf(response);
     await new Promise(resolve => setTimeout(resolve, RETRY_MS));
   }
 }

@@ -5,7 +5,8 @@ import { Frames } from '../../light/frames';
 import type { Source } from '../../light/source';
 import { type Place, Viewer } from '../../light/viewer';
 import type { Schema } from '../api/client';
-import { type Outline, pixelsOf, statusOf } from '../api/pixels';
+import { causeOf } from '../api/image_failure';
+import { failureOf, type Outline, pixelsOf, statusOf } from '../api/pixels';
 import { type Watched, watchStudy } from '../api/study_watch';
 import { VIEWED_CHANNEL } from '../api/viewer_messages';
 import { formatDate, formatName, formatTime } from '../format';
@@ -16,7 +17,6 @@ import { openFullViewer } from './viewer_state';
 import { useWatermarkText } from './watermark';
 
 const ANNOUNCE_MS = 100;
-const FAILURES: Record<number, TextKey> = { 0: 'lightUnreachable', 401: 'lightSignedOut', 406: 'lightUndecodable', 422: 'lightUndecodable', 503: 'lightNotArrived' };
 /** After these, the study is still the same patient's. */
 const CORRECTIONS = ['revised', 'report-corrected', 'report-withdrawn'];
 
@@ -30,7 +30,11 @@ interface Props {
   onClose?: () => void;
 }
 
-const failureOf = (error: unknown) => FAILURES[statusOf(error)] ?? 'lightAbsent';
+function reasonOf(error: unknown): TextKey {
+  const cause = causeOf(failureOf(error));
+  // OHIF decodes some formats that the node does not.
+  return cause === 'lightUnsupported' ? 'lightUndecodable' : cause;
+}
 
 function sourceOf(study: string, outline: Outline, { t, term }: ReturnType<typeof useText>): Source {
   const unit = (['Y', 'M', 'W', 'D'] as const).find(it => outline.age.endsWith(it));
@@ -45,7 +49,8 @@ function sourceOf(study: string, outline: Outline, { t, term }: ReturnType<typeo
     series: outline.series.filter(it => it.images)
       .map(it => ({ ...it, count: it.images, cover: it.cover ? { uid: it.cover, frame: 1 } : undefined })),
     isArriving: outline.arrival.state !== 'complete',
-    explain: error => t(failureOf(error)),
+    explain: error => t(reasonOf(error)),
+    detail: error => failureOf(error).message,
   };
 }
 
@@ -125,8 +130,9 @@ function Opened({ reopen, ...props }: Props & { reopen: () => void }) {
       {closed || failed ? (
         <div className="light-closed" role="alert">
           <h2>{t(closed ? 'lightClosed' : 'lightUnopened')}</h2>
-          <p>{closed ? term('closed', closed, term('closed', 'restricted')) : t(failureOf(failed?.error))}</p>
+          <p>{closed ? term('closed', closed, term('closed', 'restricted')) : t(reasonOf(failed?.error))}</p>
           {(!closed || CORRECTIONS.includes(closed)) && <button type="button" onClick={reopen}>{t('lightReopen')}</button>}
+          {!closed && <samp lang="en">{failureOf(failed?.error).message}</samp>}
         </div>
       ) : !outlines.length && <p className="light-loading" role="status">{t('viewerLoading')}</p>}
       <div ref={host} className="light-host" />

@@ -47,6 +47,12 @@ export const CONSULTATION_TEXT = {
   readingPool: ['Pool', '公共待阅列表'],
   readingPoolCount: ['Pool ({count})', '公共待阅列表（{count} 例）'],
   startReading: ['Start reading', '开始阅片'],
+  noCaseTaken: [
+    'No case could be taken: a colleague was first, or the requesting hospital cannot provide the images now.',
+    '未能领取病例：已被其他医师领取，或申请医院暂时无法提供图像。',
+  ],
+  declinedImagesMissing: ["The study's images are missing at this hospital. Have them sent again.", '本院缺少该检查的图像，请从设备或 PACS 重新发送。'],
+  declinedImagesResent: ["The study's images were missing at this hospital, and have been sent again.", '当时本院缺少该检查的图像，现已重新发送。'],
   takenFromPool: ['Took it from the pool', '医师自行领取'],
   findCase: ['Name, ID, accession or case number', '姓名、患者编号、检查号或报告编号'],
   olderCasesUnsearched: ['Older cases have not been searched yet. Load more to search them.', '更早的会诊尚未查找，可继续加载。'],

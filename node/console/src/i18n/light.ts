@@ -1,4 +1,4 @@
-// The texts around the light viewer. Its own are in light/text.ts, which the cloud film shares.
+// The texts around the light viewer, and OHIF's reasons for a failure. The light viewer's own are in light/text.ts, which the cloud film shares.
 import type { Entry } from '.';
 
 export const LIGHT_TEXT = {
@@ -11,6 +11,10 @@ export const LIGHT_TEXT = {
   lightAbsent: ['This is not available here. Go back, and open the study again.', '本院当前无法显示该内容，请返回后重新调阅。'],
   lightUnreachable: ['The connection was lost. Check the network, and try again.', '网络连接中断，请检查网络后重试。'],
   lightNotArrived: ['The images have not arrived, or their archive does not answer. Try again shortly, and tell IT if that fails too.', '图像尚未传到，或影像服务器暂无响应。请稍后重试，仍打不开时请联系信息科。'],
+  lightDamaged: ["The image files are damaged on the hospital's server. Ask its IT staff to repair them or to have them sent again.", '医院服务器上的影像文件已损坏，请联系信息科修复，或从检查设备、PACS 重新发送。'],
+  lightFailed: ['The server could not read the images. Try again, and tell IT if that fails too.', '服务器读取影像时出错。请重试，仍打不开时请联系信息科。'],
+  lightRefused: ['You may not see these images at present.', '您目前无权调阅该影像。'],
+  lightUnsupported: ['The format of the images is faulty or not supported. Tell IT.', '图像格式有误或不受支持，请联系信息科。'],
   lightUndecodable: ['The quick viewer cannot show this. Try the full viewer.', '快速阅片无法显示该图像，请改用“专业阅片”。'],
   lightArriving: ['Incomplete study: {done} of {total} files have arrived. The image that you turn to comes first.', '检查不完整：正在传输，已收到 {done}/{total} 个文件。翻到的图像会优先传输。'],
   lightInterrupted: ['Incomplete study: the transfer was interrupted at {done} of {total} files.', '检查不完整：传输已中断，已收到 {done}/{total} 个文件。'],

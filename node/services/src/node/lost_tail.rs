@@ -80,7 +80,7 @@ impl Context {
             tail.summary.extend(until.map(|until| node.resend_advice(restore, until)));
             tail.summary.push(message!(
                 "have staff repeat what they entered after the records end: reports, critical findings, \
-                 referrals, discharges and withdrawn invitations"
+                 consultation requests, referrals, discharges and withdrawn invitations"
             ));
             tail.summary.push(message!(
                 "repeat a critical finding with the same list item or words, and a case with the same service, \

@@ -3,6 +3,7 @@
 use tessera_api::status::{LookupBudgetShown, PoolShown};
 use tessera_base::time::rfc3339;
 use tessera_site::features::registration::BackfillPause;
+use tessera_site::internal::pause_to_report;
 use tessera_site::patient_keys::PoolUsage;
 use tessera_site::text::Message;
 use tessera_site::{in_english, message};
@@ -36,7 +37,7 @@ impl Operations {
                 rfc3339(usage.resets_at.0)
             )
         });
-        let paused = self.site.registration.registrar.backfill_pause().map(|pause| match pause {
+        let paused = pause_to_report(&self.site.registration.registrar).map(|pause| match pause {
             BackfillPause::LookupBudget { allowed, resets_at } => message!(
                 "the registration of old studies is paused until {}, because today's {allowed} backfill keys are used \
                  up; new studies are registered. The core can approve more (`tessera allowance`)",

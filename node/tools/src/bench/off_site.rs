@@ -23,7 +23,10 @@ use super::{machine, scratch, study};
 const STUDY_SLICES: u32 = 200;
 const INGEST_BYTES_PER_SECOND: f64 = 100e6;
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
-const WAIT_MAX: Duration = Duration::from_secs(900);
+/// Enough to copy an aged node's packs one by one.
+const WAIT_MAX: Duration = Duration::from_secs(3600);
+/// A look can read the list of all packs, so the pause after it is at least this many times as long as it took.
+const PAUSE_FACTOR: u32 = 4;
 /// An idle node writes a segment a minute.
 const IDLE_TIME: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_secs(86_400);
@@ -81,11 +84,14 @@ pub(super) async fn copy_of(node: &Alone) -> anyhow::Result<OffSiteStatus> {
 
 pub(super) async fn wait_for(what: &str, mut is_done: impl AsyncFnMut() -> anyhow::Result<bool>) -> anyhow::Result<()> {
     let began = Instant::now();
-    while !is_done().await? {
+    loop {
+        let asked_at = Instant::now();
+        if is_done().await? {
+            return Ok(());
+        }
         ensure!(began.elapsed() < WAIT_MAX, "timed out waiting for {what}");
-        sleep(SAMPLE_INTERVAL).await;
+        sleep(SAMPLE_INTERVAL.max(asked_at.elapsed() * PAUSE_FACTOR)).await;
     }
-    Ok(())
 }
 
 pub(super) async fn await_copy(node: &Alone) -> anyhow::Result<()> {

@@ -233,6 +233,13 @@ impl Inquiry<'_> {
         }
     }
 
+    /// Whether the last answer lacked a fact of a backlog study that the city retrieves without a request.
+    fn awaits_retrieval(&self) -> bool {
+        let recent = super::calendar::days_ago(super::truth::RECENT_DAYS);
+        let is_lacking = |fact: &str| self.lines.contains(&format!("lacks: {fact}"));
+        self.question.backlog.iter().any(|(fact, date)| *date >= recent && is_lacking(fact))
+    }
+
     /// Counts the question, or records its difference, once it is asked no more.
     fn record(&self, driver: &Driver) {
         match self.verdict {
@@ -255,7 +262,7 @@ pub enum Backlog {
 }
 
 /// Asks all questions, and then again those whose answers may only be out of date. Once none has become right for too
-/// long, the rest are differences.
+/// long, the rest are differences. If they all await retrievals, each retrieval of the city also counts as progress.
 pub fn settle(driver: &Driver, questions: &[Question], backlog: Backlog) {
     let (journal, options) = (&driver.journal, &driver.options);
     let is_known = |it: &Question| journal.report().differences.contains_key(&(it.kind, it.subject.clone()));
@@ -263,12 +270,22 @@ pub fn settle(driver: &Driver, questions: &[Question], backlog: Backlog) {
     // A rehearsal that has failed already should not wait as long again in every round.
     let timeout = seconds(options.timeout_seconds) / if journal.report().differences.is_empty() { 1 } else { 3 };
     let mut progress = Instant::now();
+    let mut retrieved = 0;
     journal.set_comparing(true);
     loop {
         let began = Instant::now();
         let asked = open.len();
         open = ask_all(driver, open, backlog);
         if open.len() < asked {
+            progress = Instant::now();
+        }
+        // The city retrieves the newest study first, and hundreds that no question names can lie between two that do.
+        if !open.is_empty()
+            && open.iter().all(Inquiry::awaits_retrieval)
+            && let Ok(now_retrieved) = super::backlog::retrieved(driver)
+            && now_retrieved > retrieved
+        {
+            retrieved = now_retrieved;
             progress = Instant::now();
         }
         let Some(example) = open.first().filter(|_| progress.elapsed() <= timeout) else {
@@ -323,6 +340,26 @@ mod tests {
             let answer = Answer { facts: facts(words), is_partial, complete_from, ..Answer::default() };
             assert_eq!(question.judge(&answer).0, verdict, "{words}, {is_partial}, {complete_days:?}");
         }
+    }
+
+    #[test]
+    fn only_a_lacking_recent_study_of_the_backlog_awaits_a_retrieval() {
+        let facts = |words: &str| Vec::from_iter(words.split(' ').map(str::to_owned));
+        let mut question = Question::new(Kind::History, String::new(), facts("own recent old"), |_| Ok(Vec::new()));
+        question.backlog = [("recent".to_owned(), days_ago(80)), ("old".to_owned(), days_ago(400))].into();
+        let mut inquiry = Inquiry::new(&question);
+        for (words, is_awaited) in [
+            ("own recent old", false),
+            ("recent old", false),
+            ("own recent", false),
+            ("own recent recent old", false),
+            ("own old", true),
+        ] {
+            inquiry.observe(&Ok(Answer { facts: facts(words), ..Answer::default() }));
+            assert_eq!(inquiry.awaits_retrieval(), is_awaited, "{words}");
+        }
+        inquiry.observe(&Err("503".to_owned()));
+        assert!(!inquiry.awaits_retrieval());
     }
 
     #[test]

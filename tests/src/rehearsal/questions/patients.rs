@@ -10,6 +10,9 @@ use crate::rehearsal::journal::Kind;
 use crate::rehearsal::truth::{Doctor, Exam, Outcome, Person, Site, Truth};
 use crate::rehearsal::{fields, list, text};
 
+/// The codes with which an order check says that its lookup failed, or timed out.
+const FAILED_CHECK: [&str; 2] = ["clinical.check_could_not_made", "clinical.check_could_not_made_core"];
+
 /// A fact, and the study on which it rests.
 type Facts = Vec<(String, Exam)>;
 
@@ -111,11 +114,7 @@ pub fn offer(truth: &Truth, order: Exam, doctor: Doctor) -> Question {
         let body =
             driver.user(doctor).post("/recognition/checks", &json!({"patient": patient, "item": order.item.name}))?;
         let mut facts = Vec::from_iter(list(&body["candidates"]).iter().flat_map(|it| candidate_facts(it, &others)));
-        match (text(&body["state"]).as_str(), body["prompt"].is_object()) {
-            ("recognisable", true) => facts.push("prompt".to_owned()),
-            ("none" | "unknown", false) => {}
-            (state, has_prompt) => facts.push(format!("{state}, prompt: {has_prompt}")),
-        }
+        facts.extend(prompt_fact(&body));
         let is_unassessed = list(&body["candidates"])
             .iter()
             .map(|it| list(&it["reasons"]))
@@ -126,6 +125,19 @@ pub fn offer(truth: &Truth, order: Exam, doctor: Doctor) -> Question {
         Ok(answer)
     };
     question(Kind::Offer, subject, facts, Box::new(ask))
+}
+
+/// A check whose lookup failed or timed out still returns the earlier prompt (docs/reference/recognition.md), which is
+/// untrue unless the truth has an offer. Any other prompt needs a recognisable study.
+fn prompt_fact(check: &Value) -> Option<String> {
+    let has_failed =
+        list(&check["coded_missing"]).iter().any(|gap| FAILED_CHECK.contains(&text(&gap["code"]).as_str()));
+    match (text(&check["state"]).as_str(), check["prompt"].is_object()) {
+        ("recognisable", true) => Some("prompt".to_owned()),
+        ("unknown", true) if has_failed => Some("prompt".to_owned()),
+        ("none" | "unknown", false) => None,
+        (state, has_prompt) => Some(format!("{state}, prompt: {has_prompt}")),
+    }
 }
 
 /// These reasons say only what is not known yet.
@@ -144,4 +156,26 @@ fn candidate_facts(candidate: &Value, other_items: &BTreeSet<String>) -> Vec<Str
         facts.extend(reasons.map(|reason| format!("{uid} {reason}")));
     }
     facts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_failed_check_may_show_a_prompt_without_a_recognisable_study() {
+        for (state, has_prompt, gap, fact) in [
+            ("recognisable", true, "", Some("prompt")),
+            ("recognisable", false, "", Some("recognisable, prompt: false")),
+            ("unknown", true, "clinical.check_could_not_made_core", Some("prompt")),
+            ("unknown", true, "clinical.check_could_not_made", Some("prompt")),
+            ("unknown", true, "another.gap", Some("unknown, prompt: true")),
+            ("unknown", false, "clinical.check_could_not_made_core", None),
+            ("none", true, "", Some("none, prompt: true")),
+        ] {
+            let prompt = if has_prompt { json!({}) } else { Value::Null };
+            let check = json!({"state": state, "prompt": prompt, "coded_missing": [{"code": gap}]});
+            assert_eq!(prompt_fact(&check).as_deref(), fact, "{check}");
+        }
+    }
 }

@@ -337,6 +337,56 @@ fn a_plan_deletes_a_closed_referral_for_good_unless_it_is_held() {
     assert_eq!(Vec::from_iter(figures.into_values()), [Counts { waiting: 1, ..Counts::default() }]);
 }
 
+/// Restarts the clinic, and returns its counts and the rows that they take.
+fn counts_after_restart(alliance: &mut Alliance) -> (Vec<Counts>, usize) {
+    ok(alliance[CLINIC].base.store.sync());
+    alliance.world.restart(CLINIC);
+    let node = &alliance[CLINIC];
+    let caller = node.caller();
+    let before = node.host.disk.reads();
+    let figures = node.exchange.referrals.figures(&caller).unwrap();
+    (figures.into_values().collect(), node.host.disk.reads() - before)
+}
+
+fn refer_from_clinic(alliance: &Alliance, number: u32) -> Referral {
+    let new = NewReferral { wanted: number.to_string(), ..letter("hospital-b", &[]) };
+    ok(alliance[CLINIC].exchange.referrals.refer(&alliance.party(CLINIC), new))
+}
+
+#[test]
+fn the_totals_read_no_referral_after_a_restart() {
+    let [short, long] = [2, 12].map(|waiting| {
+        let mut alliance = Alliance::new();
+        for number in 0..waiting {
+            refer_from_clinic(&alliance, number);
+        }
+        assert_eq!(counts_after_restart(&mut alliance).0, [Counts { waiting, ..Counts::default() }]);
+
+        let cancelled = refer_from_clinic(&alliance, 100).id().to_string();
+        let deleted = refer_from_clinic(&alliance, 101).id();
+        let referrals = &alliance[CLINIC].exchange.referrals;
+        ok(referrals.act(&alliance.party(CLINIC), &cancelled, Act::Cancel { reason: "好转".into() }, None));
+        assert!(referrals.delete(&deleted, u64::MAX, tessera_storage::engine::Batch::new()).unwrap());
+        let (counts, rows) = counts_after_restart(&mut alliance);
+        assert_eq!(counts, [Counts { waiting, cancelled: 1, ..Counts::default() }]);
+        rows
+    });
+    assert_eq!(short, long);
+}
+
+#[test]
+fn void_totals_are_replaced() {
+    let mut alliance = Alliance::new();
+    let id = refer_from_clinic(&alliance, 0).id();
+    assert_eq!(counts_after_restart(&mut alliance).0.len(), 1);
+    let store = &alliance[CLINIC].base.store;
+    crate::features::consultation::referrals::REFERRALS.remove(store, &id).unwrap();
+    crate::store::SweepMark::void_all(store).unwrap();
+    for _ in 0..2 {
+        assert!(counts_after_restart(&mut alliance).0.is_empty());
+    }
+}
+
 #[test]
 fn a_referral_within_one_node_outlasts_the_disk() {
     let mut world = county();

@@ -18,9 +18,10 @@ use tessera_policy::{Purpose, Role};
 
 use super::consultations::{HEADER, new_case, report};
 use super::harness::{A, B, CLINIC, EXAMINED, HOUR_MS, Node, STUDY, World, examined, image, ok, patient, site_id};
+use super::lost_support::drain;
 use super::shared_node::{county, doctor_at};
 use crate::catalogue::sources::{Sourced, Standing, Target};
-use crate::catalogue::{self, ObjectRecord};
+use crate::catalogue::{self, ObjectRecord, feed};
 use crate::features::audit::{Disclosed, INHERITED_ACCESSES, INHERITED_DISCLOSURES};
 use crate::features::consultation::pins::Lane;
 use crate::features::consultation::{CaseRecord, Group, INHERITED_FINDINGS, MOVING_CASES, Submission};
@@ -184,6 +185,20 @@ fn a_site_moves_with_its_own_studies_rows_accounts_and_opt_outs() {
     assert_eq!([EXAMINED, STUDY].map(|it| objects(&world[A], it)), [None, Some(1)]);
     assert_eq!(machine::tag(world[A].base.ledger.state(), &tag).unwrap().unwrap().withdrawn, None);
     assert!(findings(&world).is_empty());
+}
+
+#[test]
+fn a_released_study_causes_no_check_of_those_that_follow_it() {
+    let mut world = county();
+    let is_checked = |node: &Node| {
+        let patient = catalogue::study(node.base.catalogue.view(), EXAMINED).unwrap().unwrap().patient;
+        drain(node, feed::Follower::Recalls);
+        ok(node.identity.reconciler.on_change(feed::Change::Left(patient)));
+        drain(node, feed::Follower::Recalls).contains(&feed::Change::Study(EXAMINED.to_owned()))
+    };
+    assert!(is_checked(&world[A]));
+    fence(&mut world, SITE);
+    assert!(!is_checked(&world[A]));
 }
 
 #[test]

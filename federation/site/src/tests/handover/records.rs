@@ -124,6 +124,38 @@ fn a_referral_between_former_siblings_goes_on() {
 }
 
 #[test]
+fn the_old_node_stores_its_referral_totals_again_after_the_release() {
+    let [few, many] = [1, 6].map(|staying| {
+        let mut world = county();
+        let sender = doctor_at(&world, SITE);
+        let counted = |world: &World| {
+            let caller = Caller { is_confined: false, ..world[A].caller() };
+            let before = world[A].host.disk.reads();
+            let figures = world[A].exchange.referrals.figures(&caller).unwrap();
+            let waiting: u32 = figures.values().map(|counts| counts.waiting).sum();
+            (waiting, world[A].host.disk.reads() - before)
+        };
+        for number in 0..staying {
+            let mut new = letter("hospital-a", &[]);
+            new.wanted = number.to_string();
+            ok(world[A].exchange.referrals.refer(&sender, new));
+        }
+        assert_eq!(counted(&world).0, staying);
+        move_out(&mut world);
+        let mut rows = 0;
+        for _ in 0..2 {
+            ok(world[A].base.store.sync());
+            world.restart(A);
+            let (waiting, read) = counted(&world);
+            assert_eq!(waiting, staying);
+            rows = read;
+        }
+        rows
+    });
+    assert_eq!(few, many);
+}
+
+#[test]
 fn an_evicted_image_moves_without_its_bytes() {
     let (mut world, mut batch) = (county(), Batch::new());
     let image = catalogue::objects_of(world[A].base.catalogue.view(), EXAMINED, None).unwrap().remove(0);

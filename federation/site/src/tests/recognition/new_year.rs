@@ -7,8 +7,9 @@ use futures::future;
 use super::examinations::{SCAN, chest, perform, wait};
 use crate::catalogue::Description;
 use crate::features::follow_ups::{self, Lack, List, Listed};
+use crate::internal::pause_to_report;
 use crate::patient_keys::{Need, PATIENT_KEYS};
-use crate::tests::harness::{A, B, HOUR_MS, World, error_code, examined, ok, paged};
+use crate::tests::harness::{A, B, HOUR_MS, World, error_code, examined, image_of, ok, paged};
 
 /// The part of the default backfill pool that follow-ups may use.
 const FOLLOW_UP_KEYS: u64 = 7_000;
@@ -200,4 +201,64 @@ fn a_renewal_that_release_0_4_missed_is_made_after_the_upgrade() {
     world[A].exchange.follow_ups.miss_renewal(&stored).unwrap();
     assert_eq!(rows(&world)[0].follow_up.list(), List::Done);
     assert!(unchecked(&world).is_empty());
+}
+
+#[test]
+fn a_reminder_that_is_about_to_lapse_renews_before_overdue_follow_ups_and_a_distant_one_does_not() {
+    let world = advised([7, 11]);
+    let follow_ups = &world[A].exchange.follow_ups;
+    // Its window ends in the middle of January.
+    wait(&world, DAYS_TO_JANUARY - 30);
+    let image = of_patient(1, chest(&world, &study(1)));
+    perform(&world, A, image.clone());
+    world.report_on(A, image, "右肺结节，建议4周后复查。");
+    rows(&world);
+    for uid in [1, 11].map(study) {
+        let stored = follow_ups::of_study(&world[A].base.store, &uid).unwrap().remove(0);
+        let step = follow_ups::Step::Plan { due: None, item: None, phone: Some("13800000000".into()) };
+        assert!(ok(follow_ups.take_step(&world[A].caller(), &uid, &stored.id, step)));
+    }
+    rows(&world);
+
+    wait(&world, 30);
+    // Texts are sent by day.
+    world.executor.advance((24 + 3 - world.now().0 / HOUR_MS % 24) * HOUR_MS);
+    scan_at_b(&world, 99);
+    leave_keys(&world, 1);
+    assert_eq!(unchecked(&world), [7, 11].map(study));
+    ok(follow_ups.remind(&|_: String, _: String| future::ready(true)));
+    let reminded = follow_ups::of_study(&world[A].base.store, &study(1)).unwrap().remove(0);
+    assert_eq!(reminded.reminder, follow_ups::Reminder::Sent);
+
+    wait(&world, 1);
+    leave_keys(&world, 1);
+    assert_eq!(unchecked(&world), [study(11)]);
+}
+
+#[test]
+fn a_backlog_that_yields_to_a_renewal_raises_no_warning_unless_the_renewal_stands_still() {
+    let mut world = advised([8, 9]);
+    let warns = |world: &World| {
+        while charge(world, Need::Backfill).is_none() {}
+        world.register(A);
+        let registrar = &world[A].registration.registrar;
+        assert!(registrar.backfill_pause().is_some());
+        pause_to_report(registrar).is_some()
+    };
+    wait(&world, DAYS_TO_JANUARY);
+    scan_at_b(&world, 99);
+    leave_keys(&world, 1);
+    assert_eq!(unchecked(&world), [study(9)]);
+    world[A].store_quiet(image_of("1.3.1", "TRIAL", "P500"));
+    assert!(!warns(&world));
+    world.restart(A);
+    world.commit_times(2);
+    assert!(!warns(&world), "after a restart");
+
+    // No search is made until noon of the next day.
+    world.executor.advance((24 + 12 - world.now().0 / HOUR_MS % 24) * HOUR_MS);
+    world.commit_times(2);
+    assert!(warns(&world), "the renewal stands still");
+    assert!(unchecked(&world).is_empty());
+    assert!(warns(&world), "the backlog has used up the pool by itself");
 }

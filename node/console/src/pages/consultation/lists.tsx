@@ -4,7 +4,7 @@ import { Button, Radio } from 'antd';
 import { useEffect, useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { caseRoute, CASES, isOpen, readingStateOf, type Summary } from '../../api/consultation';
-import { Failure } from '../../components/feedback';
+import { Failure, Notice } from '../../components/feedback';
 import { type Findings, hadCritical, RowFindings } from '../../components/row_findings';
 import { type Column, PagedTable, usePages } from '../../components/table';
 import { formatMinute } from '../../format';
@@ -95,7 +95,9 @@ function Pool({ count, patient }: { count: number; patient: string }) {
   });
   const columns = useColumns('pool', id => take.isPending || take.mutate(id));
   const alarmOf = useAlarm();
-  if (!count && !pages.rows.length && !pages.query.error) return <Failure error={take.error} />;
+  const isEmptyHanded = take.isSuccess && !take.data?.id;
+  const outcome = isEmptyHanded ? <Notice type="warning" title={t('noCaseTaken')} /> : <Failure error={take.error} />;
+  if (!count && !pages.rows.length && !pages.query.error) return outcome;
   return (
     <section className="stack" aria-label={t('readingPool')}>
       <div className="row">
@@ -103,7 +105,7 @@ function Pool({ count, patient }: { count: number; patient: string }) {
         <Filters value={filter} onChange={setFilter} />
         <Button type="primary" loading={take.isPending} disabled={!pages.rows.length} onClick={() => take.mutate(undefined)}>{t('startReading')}</Button>
       </div>
-      <Failure error={take.error} />
+      {outcome}
       <PagedTable pages={pages} keyOf={row => row.id} rowClassName={rowClassName} columns={columns} alarmOf={alarmOf} />
     </section>
   );

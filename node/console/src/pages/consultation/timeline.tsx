@@ -30,6 +30,8 @@ export function CaseTimeline({ of }: { of: Case }) {
     const group = kind === 'reported' ? 'reportStatus' : kind === 'declined' ? 'exclusion' : undefined;
     if (kind === 'report-withdrawn') return [t('versionNumber', { version: detail ?? '' })];
     if (kind === 'note') return [];
+    if (kind === 'declined' && detail === 'images-missing') return [t('declinedImagesMissing')];
+    if (kind === 'declined' && detail === 'images-resent') return [t('declinedImagesResent')];
     if (kind === 'phoned') return [detail?.replace(CALL_TIME, time => formatMinute(time))];
     return [
       assignment && !by && nameOf(assignment.expert),

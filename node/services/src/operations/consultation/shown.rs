@@ -268,6 +268,40 @@ impl Operations {
         })
     }
 
+    fn case_timeline(&self, case: &Case, is_concealed: bool) -> Result<Vec<CaseEvent>> {
+        let mut timeline = Vec::new();
+        for entry in case.entries() {
+            let Some(mut event) = self.case_event(&case.state, entry) else { continue };
+            let is_refusal = matches!(entry.event, Event::Declined { obstacle: Some(Obstacle::AccessRefused), .. });
+            if is_refusal
+                && !is_concealed
+                && let Some(cause) = self.missing_images_cause(case, entry.at)?
+            {
+                event.detail = Some(cause.to_owned());
+            }
+            timeline.push(event);
+        }
+        Ok(timeline)
+    }
+
+    /// The code to show for a refusal of access, if this node lacked its own study at the time, as after a restore.
+    /// The log has one obstacle for both causes, so the catalogue tells them apart.
+    fn missing_images_cause(&self, case: &Case, refused_at: UnixMillis) -> Result<Option<&'static str>> {
+        let state = &case.state;
+        let study = state.study();
+        let is_held_here = case.is_own() && study.holder == *state.owner();
+        if !is_held_here || state.request.is_outline() || study.source == Source::Withdrawn {
+            return Ok(None);
+        }
+        let uid = study.uid.to_string();
+        let record = catalogue::study(self.archive.catalogue().view(), &uid)?;
+        Ok(match record {
+            None if state.is_open => Some("images-missing"),
+            Some(record) if record.first_received_ms > refused_at.0 => Some("images-resent"),
+            _ => None,
+        })
+    }
+
     fn case_studies(&self, caller: &Caller, state: &CaseState) -> Result<Vec<ConsultedStudy>> {
         if state.request.is_outline() {
             return Ok(vec![ConsultedStudy {
@@ -349,7 +383,7 @@ impl Operations {
                 .collect(),
             reports: state.reports.iter().map(|it| self.case_report(case, it)).collect::<Result<_>>()?,
             critical: critical.collect(),
-            timeline: case.entries().filter_map(|it| self.case_event(state, it)).collect(),
+            timeline: self.case_timeline(case, concealed.is_some())?,
             draft: self
                 .answer(service.draft(caller, case))?
                 .filter(|_| concealed.is_none())

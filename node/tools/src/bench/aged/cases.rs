@@ -1,12 +1,17 @@
 //! Takes consultations through a running node's service, from the request to a signed report that the requester has seen.
 
+use std::time::Duration;
+
 use anyhow::ensure;
 use tessera_api::consultation::{
     CaseAction, Consultation, NewConsultation, ReportSubmission, ReportText, SubmissionOutcome,
 };
 
 use crate::demo::account::Session;
-use crate::demo::federation::until;
+use crate::demo::federation::until_within;
+
+/// A node that has just registered years of studies may still be busy with them.
+const WAIT_MAX: Duration = Duration::from_secs(600);
 
 /// A request for the reading of a chest examination.
 pub fn request(study: &str) -> NewConsultation {
@@ -31,7 +36,7 @@ pub async fn report(doctor: &Session, expert: &Session, id: &str) -> anyhow::Res
     let path = format!("/consultations/{id}");
     let outcome: SubmissionOutcome = expert.post(&format!("{path}/reports"), &submission).await?;
     ensure!(outcome.submitted, "the report was not submitted");
-    until("the report is filed", async || {
+    until_within(WAIT_MAX, "the report is filed", async || {
         Ok(doctor.get::<Consultation>(&path).await?.reports.pop().and_then(|report| report.filed))
     })
     .await?;
@@ -46,7 +51,7 @@ pub(super) async fn read(doctor: &Session, expert: &Session, name: &str, study: 
     ensure!(case.summary.expert.is_some(), "nobody was assigned");
     let path = format!("/consultations/{}", case.summary.id);
     expert.post::<Consultation>(&format!("{path}/actions"), &CaseAction::Accept).await?;
-    until("the images are ready for the expert", async || {
+    until_within(WAIT_MAX, "the images are ready for the expert", async || {
         let shown: Consultation = expert.get(&path).await?;
         Ok(shown.studies.first().is_some_and(|first| first.here).then_some(()))
     })

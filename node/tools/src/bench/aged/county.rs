@@ -36,9 +36,13 @@ const CONCURRENT_CASES: usize = 16;
 /// A slow start is a figure, so only a far slower one is a failure.
 const START_MAX: Duration = Duration::from_secs(900);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The status counts a large backlog slowly, so the pause after it is at least this many times as long as it took.
+const PAUSE_FACTOR: u32 = 10;
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(60);
 /// Assessments show only as ledger entries, so the node is quiet once the ledger has not grown for this long.
 const QUIET_TIME: Duration = Duration::from_secs(3);
-const STALL_MAX: Duration = Duration::from_secs(300);
+/// The node sorts its whole backlog before it writes the first entry.
+const STALL_MAX: Duration = Duration::from_secs(900);
 
 pub struct County {
     pub root: PathBuf,
@@ -56,7 +60,8 @@ pub struct County {
 }
 
 impl County {
-    /// Creates a node below `root` and ages it. The node is left stopped, before it has seen [`Stage::Today`].
+    /// Creates a node below `root`, and has it register the past years' studies. [`Self::close_cases`] and
+    /// [`Self::begin_today`] complete it.
     pub async fn age(root: &Path, plan: Plan) -> anyhow::Result<Self> {
         let node = Alone::start_prepared(root, async |directory| configure(directory)).await?;
         let mut county = Self {
@@ -81,12 +86,15 @@ impl County {
 
         county.start().await?;
         timed(plan.studies.into(), "registrations", county.settle()).await?;
-        timed(plan.cases().count() as u64, "cases", county.close_cases()).await?;
-        county.host_townships().await?;
-        county.settle().await?;
-        county.stop().await?;
-        Stage::Today.run_in_child(&directory, plan).await?;
         Ok(county)
+    }
+
+    /// Leaves the node stopped, before it has seen [`Stage::Today`].
+    pub async fn begin_today(&mut self) -> anyhow::Result<()> {
+        self.host_townships().await?;
+        self.settle().await?;
+        self.stop().await?;
+        Stage::Today.run_in_child(&self.directory(), self.plan).await
     }
 
     async fn set_up(&self) -> anyhow::Result<()> {
@@ -124,7 +132,7 @@ impl County {
         Ok(())
     }
 
-    async fn close_cases(&self) -> anyhow::Result<()> {
+    pub async fn close_cases(&self) -> anyhow::Result<()> {
         let mut physicians = Vec::new();
         for site in 0..PHYSICIANS.len() {
             physicians.push(self.physician(site).await?);
@@ -132,7 +140,8 @@ impl County {
         let reader = self.reader().await?;
         let name = format!("{READER}@{}", self.config()?.default_site().id);
         let read = |study: u32| cases::read(&physicians[site_of(patient_of(study))], &reader, &name, study_uid(study));
-        stream::iter(self.plan.cases().map(anyhow::Ok)).try_for_each_concurrent(CONCURRENT_CASES, read).await
+        let all = stream::iter(self.plan.cases().map(anyhow::Ok)).try_for_each_concurrent(CONCURRENT_CASES, read);
+        timed(self.plan.cases().count() as u64, "cases", all).await
     }
 
     /// From now on, the townships' new studies go to the county's reading pool.
@@ -169,8 +178,15 @@ impl County {
     pub async fn settle(&self) -> anyhow::Result<()> {
         let mut ledger_size = 0;
         let mut grown_at = Instant::now();
+        let mut shown_at = Instant::now();
         loop {
+            let asked_at = Instant::now();
             let status = self.status().await?;
+            let pause = POLL_INTERVAL.max(asked_at.elapsed() * PAUSE_FACTOR);
+            if shown_at.elapsed() >= PROGRESS_INTERVAL {
+                println!("  {} studies to register, {} ledger entries", status.receiving, status.ledger_size);
+                shown_at = Instant::now();
+            }
             if status.ledger_size != ledger_size {
                 ledger_size = status.ledger_size;
                 grown_at = Instant::now();
@@ -190,7 +206,7 @@ impl County {
                 status.outbox_pending,
                 status.warnings
             );
-            tokio::time::sleep(POLL_INTERVAL).await;
+            tokio::time::sleep(pause).await;
         }
     }
 

@@ -5,11 +5,11 @@
 //!
 //! What an aged node leaves out:
 //! - Pixels. An image has 16 x 16, so the node has the records and the pack files of a far larger archive.
-//! - Old dates on anything but studies. Cases, audit records, disclosures and ledger entries are all of today, and the
-//!   ledger has the keys of one year.
+//! - Old dates on cases and ledger entries, which are all of today. The ledger has the keys of one year.
+//! - Daily anchors of the audit trail. Its old views are chained today, and not in the order of their dates.
 //! - Other nodes. No lookup budget applies, and there are no working copies, consents or recognition decisions.
 //! - Past orders, encounters, referrals and films, and images in the studies that have a follow-up.
-//! - Valid signatures on disclosures, and their ledger entries.
+//! - Valid signatures on disclosures, their patients and their ledger entries.
 
 pub mod cases;
 pub mod catalogue;
@@ -27,6 +27,7 @@ use tessera_archive::Archive;
 use tessera_base::config::Config;
 use tessera_base::home::Home;
 use tessera_base::time::now_ms;
+use tessera_consensus::UnixMillis;
 use tessera_member::{Member, databases, founding};
 use tessera_policy::Role;
 use tessera_site::Caller;
@@ -110,7 +111,9 @@ async fn write_catalogue(directory: &Path, plan: Plan) -> anyhow::Result<()> {
     timed(plan.patients().into(), "crosswalk rows", records::crosswalk(&member.site, local, &patients)).await?;
     let studies = async { catalogue::write_studies(&**member.archive.engine(), local, plan.studies) };
     timed(plan.studies.into(), "studies", studies).await?;
-    records::trail(&member, plan).await
+    // The dates of millions of studies reach into the future, so their records are of today.
+    let now = UnixMillis(now_ms());
+    records::trail(&member, plan, |_| now).await
 }
 
 async fn write_records(directory: &Path, plan: Plan) -> anyhow::Result<()> {
@@ -119,7 +122,8 @@ async fn write_records(directory: &Path, plan: Plan) -> anyhow::Result<()> {
         let patients = Vec::from_iter((0..plan.patients()).filter(|patient| plan::site_of(*patient) == index));
         records::crosswalk(&member.site, local, &patients).await?;
     }
-    records::trail(&member, plan).await?;
+    let studies = plan.past(now_ms());
+    records::trail(&member, plan, |number| UnixMillis(studies[number as usize].received_ms)).await?;
     member.site.base.store.sync().await?;
     Ok(())
 }

@@ -55,6 +55,9 @@ async fn measure(plan: Plan) -> anyhow::Result<Figures> {
             return Ok(figures);
         }
     };
+    // Most steps need no case, so they are measured even without all of them.
+    figures.note("cases", county.close_cases().await);
+    figures.note("today's studies", county.begin_today().await);
     figures.add("filling", begun.elapsed().as_secs_f64(), "s");
 
     let outcome = new_year(&mut county, &mut figures).await;

@@ -13,7 +13,9 @@ pub struct Figures {
 }
 
 impl Figures {
+    /// Prints the figure at once, so that a run that is cut short keeps it.
     pub fn add(&mut self, name: &str, value: f64, unit: &'static str) {
+        println!("  {name:<54}{value:>14.2} {unit}");
         self.measured.push(Figure { name: name.to_owned(), unit, value });
     }
 

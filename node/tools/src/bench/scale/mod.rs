@@ -63,7 +63,8 @@ pub async fn run(Options { studies, records_per_study, aged, fill, stage }: Opti
 async fn measure(studies: u32, records_per_study: u32) -> anyhow::Result<()> {
     println!("\n{studies} studies, without images, assessments or ledger entries");
     let root = scratch()?;
-    let (node, directory) = (Alone::start(root.path()).await?, root.path().join("node"));
+    let node = Alone::start(root.path()).await?;
+    let directory = root.path().join("node");
     let socket = directory.join("node.sock");
     // Otherwise the one-time scans of a first start would visit the generated studies.
     let is_settled = async || {
@@ -88,16 +89,17 @@ async fn measure(studies: u32, records_per_study: u32) -> anyhow::Result<()> {
 async fn measure_requests(web: &Web, studies: u32, records: usize) -> anyhow::Result<()> {
     let of = |patient| json!({"patient": patient_id(patient)});
     sample("a patient's audit search", studies, records, async |patient| web.views(patient).await).await?;
-    let export = async |it: u32| {
-        let csv = web.send("api/v1/audit/export", Some(of(it + 1))).await?;
+    let export = async |patient: u32| {
+        let csv = web.send("api/v1/audit/export", Some(of(patient + 1))).await?;
         anyhow::Ok(csv.lines().filter(|line| line.contains(VIEWER)).count())
     };
     sample("a patient's audit export", studies, records, export).await?;
-    sample("a patient's disclosures", studies, 1, async |it| web.items("disclosures", of(it)).await).await?;
+    let disclosures = async |patient: u32| web.items("disclosures", of(patient)).await;
+    sample("a patient's disclosures", studies, 1, disclosures).await?;
     sample("the newest disclosures", studies, 50, async |_| web.items("disclosures", json!({})).await).await?;
-    let by_id = async |it: u32| web.studies(&format!("PatientID={}", patient_id(it))).await;
+    let by_id = async |patient: u32| web.studies(&format!("PatientID={}", patient_id(patient))).await;
     sample("studies by patient ID", studies, 2, by_id).await?;
-    let by_name = async |it: u32| web.studies(&format!("PatientName=*ill{it}T*")).await;
+    let by_name = async |patient: u32| web.studies(&format!("PatientName=*ill{patient}T*")).await;
     sample("studies by part of a name", studies, 2, by_name).await
 }
 
@@ -108,7 +110,8 @@ async fn sample(
     expected: usize,
     request: impl AsyncFn(u32) -> anyhow::Result<usize>,
 ) -> anyhow::Result<()> {
-    let (step, mut milliseconds) = (studies / STUDIES_PER_DISCLOSURE / (SAMPLES + 1), Vec::new());
+    let step = studies / STUDIES_PER_DISCLOSURE / (SAMPLES + 1);
+    let mut milliseconds = Vec::new();
     for number in 1..=SAMPLES {
         let begun = Instant::now();
         let found = request(number * step * STUDIES_PER_DISCLOSURE / 2).await?;

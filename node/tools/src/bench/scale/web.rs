@@ -57,7 +57,7 @@ impl Web {
             .uri(format!("http://{}/{path}", self.address))
             .header(header::CONTENT_TYPE, "application/json")
             .header(header::AUTHORIZATION, format!("Bearer {}", self.token));
-        let body = body.map(|it| it.to_string()).unwrap_or_default();
+        let body = body.map(|json| json.to_string()).unwrap_or_default();
         let (head, body) = HttpClient::plain()?.send(request.body(body.into())?).await?.into_parts();
         let text = String::from_utf8_lossy(&body.collect().await?.to_bytes()).into_owned();
         ensure!(head.status.is_success(), "{path}: {}: {text}", head.status);

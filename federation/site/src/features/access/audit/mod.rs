@@ -291,6 +291,14 @@ impl Audit {
         self.log_change(caller, action, about, detail.into()).await;
     }
 
+    /// Records a view with a past time, without waiting for the disk. It is anchored with today's records.
+    pub(crate) fn submit_past_view(&self, caller: &Caller, patient: Vec<Identifier>, time: UnixMillis) -> Result<()> {
+        let event = (Event::by(caller, Action::View), Message::default());
+        let record = log_staging::Unchained { time_ms: time.0, ..self.log.unchained(caller, event, patient) };
+        let _appending = lock(&self.log.appending);
+        self.log.append(record, 0, Batch::new()).map(drop)
+    }
+
     async fn append(&self, caller: &Caller, action: Action, subjects: Vec<Subject>, detail: &Message) -> Result<()> {
         let mut last: Option<Ticket> = None;
         for subject in subjects {

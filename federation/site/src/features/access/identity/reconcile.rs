@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tessera_consensus::SiteId;
 use tessera_policy::{Identifier, Resolution};
 use tessera_storage::engine::Batch;
 
@@ -90,15 +91,32 @@ impl Reconciler {
     }
 
     pub(crate) async fn on_change(self: &Arc<Self>, change: Change) -> Result<()> {
-        let (Change::Patient(identifier), this) = (change, self.clone()) else { return Ok(()) };
+        // A study that has left may have been all that bore out a link.
+        if !matches!(change, Change::Patient(_) | Change::Left(_)) {
+            return Ok(());
+        }
+        let this = self.clone();
         let check = move || {
             // A disclosure rests on every row that joined its patient's identifiers.
-            for id in this.identities.joined_by_rows(identifier)? {
-                this.identities.studies_of(&id)?.iter().try_for_each(|study| this.check(study))?;
+            for id in this.identities.affected_by(&change)? {
+                for study in this.identities.studies_of(&id)? {
+                    // A release deletes a site's studies one by one. Marks on the remaining ones would be left behind.
+                    let is_being_released = matches!(change, Change::Left(_)) && this.has_moved_away(&study)?;
+                    if !is_being_released {
+                        this.check(&study)?;
+                    }
+                }
             }
             Ok(())
         };
         self.runtime.offload(check).await
+    }
+
+    fn has_moved_away(&self, study: &StudyRecord) -> Result<bool> {
+        match study.site.parse::<SiteId>() {
+            Ok(site) => Ok(self.ledger.moved_away(&site)?.is_some()),
+            Err(_) => Ok(false),
+        }
     }
 
     /// Marks a study for review if it needs that, and reopens it if its ledger records are out of date.

@@ -151,7 +151,7 @@ struct Search {
     own_only: BTreeSet<Identifier>,
     /// What this node's own records link to each identifier whose keys were requested ahead.
     linked_here: BTreeMap<Identifier, Vec<Identifier>>,
-    /// Why the core did not answer that request. Further identifiers do not wait for it again.
+    /// Why the core did not answer a request for keys. No identifier waits for it again.
     outage: Option<SiteError>,
 }
 
@@ -291,14 +291,14 @@ impl Persons {
         let is_urgent = matches!(occasion, Occasion::Revocation | Occasion::Consents);
         let priority = if is_urgent { Priority::Urgent } else { Priority::Live };
         let (mut search, mut person) = (self.start(typed, occasion).await?, Person::default());
+        // Urgent work gives each identifier one request of its own, which may succeed where another has failed.
+        let asks_together = !is_urgent && !matches!(used_for, Use::Background(_));
         while let Some(identifier) = search.queue.pop_front() {
-            if !matches!(used_for, Use::Background(_)) && !search.linked_here.contains_key(&identifier) {
+            if asks_together && !search.linked_here.contains_key(&identifier) {
                 Box::pin(self.request_keys_ahead(&mut search, &identifier)).await?;
             }
-            // A smaller request may still succeed, which matters for the first identifier and for urgent work.
-            let must_ask = is_urgent || person.identifiers.is_empty();
             let outage = match &search.outage {
-                Some(outage) if !must_ask && !self.keys.has_all_at_hand(&identifier)? => Some(outage.clone()),
+                Some(outage) if !self.keys.has_all_at_hand(&identifier)? => Some(outage.clone()),
                 _ => None,
             };
             let keys = match (outage, used_for) {
@@ -310,6 +310,9 @@ impl Persons {
                 }
                 _ => self.keys.within_share(&caller.site, &identifier, Caching::Forget).await,
             };
+            if asks_together && let Err(outage @ SiteError::Keys(KeyError::CoreUnreachable { .. })) = &keys {
+                search.outage = Some(outage.clone());
+            }
             let keys = match keys {
                 Ok(keys) => keys,
                 Err(error)

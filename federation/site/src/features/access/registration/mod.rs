@@ -21,7 +21,7 @@ mod registrations;
 mod restore;
 mod site_share;
 mod withdrawal;
-mod worker;
+pub(crate) mod worker;
 
 use strum::{IntoStaticStr, VariantNames};
 use tessera_federation::history::Cause;

@@ -152,7 +152,6 @@ impl Registrar {
         }
         self.store.delete_owned(&mut batch, &WithdrawnStudy(uid.to_owned()))?;
         self.store.submit(batch)?;
-        self.catalogue.touch(uid);
         Ok(true)
     }
 

@@ -40,6 +40,8 @@ pub(crate) struct WorkerState {
     pub(super) is_over_quota: bool,
     stalled_by: Option<SiteError>,
     backfill_pause: Option<BackfillPause>,
+    /// Whether the backlog only yields to follow-ups that renew their keys.
+    is_yielding: bool,
     /// Monotonic.
     new_studies_due: UnixMillis,
     /// Monotonic.
@@ -69,6 +71,12 @@ pub(super) struct Attempts {
     /// Those of them that are backfill, and have not failed.
     deferred: usize,
     pub pause: Option<BackfillPause>,
+}
+
+/// The backlog's pause, if an operator should know of it. One that the renewal of follow-ups causes ends by itself.
+pub fn pause_to_report(registrar: &Registrar) -> Option<BackfillPause> {
+    let worker = lock(&registrar.worker);
+    if worker.is_yielding { None } else { worker.backfill_pause }
 }
 
 impl Registrar {
@@ -195,8 +203,7 @@ impl Registrar {
             has_more = self.backfill(&mut old).await?;
         }
         let is_over_quota = new.deferred > 0 && self.ledger.is_short_of_quota()?;
-        lock(&self.worker).backfill_pause =
-            old.pause.or(new.pause).or(is_over_quota.then_some(BackfillPause::WriteQuota));
+        self.set_pause(old.pause.or(new.pause).or(is_over_quota.then_some(BackfillPause::WriteQuota)))?;
         let is_due_later = self.publish_coverage(is_unsorted)? || old.pause.is_some();
         let again_ms = if has_more { Some(0) } else { is_due_later.then_some(PAUSED_MS) };
         Ok(Remaining {
@@ -242,6 +249,15 @@ impl Registrar {
             attempts.waiting += 1;
             attempts.deferred += usize::from(may_be_deferred);
         }
+        Ok(())
+    }
+
+    fn set_pause(&self, pause: Option<BackfillPause>) -> Result<()> {
+        let lacks_keys = matches!(pause, Some(BackfillPause::LookupBudget { .. }));
+        let is_yielding = lacks_keys && self.keys.budget.is_renewing()?;
+        let mut worker = lock(&self.worker);
+        worker.backfill_pause = pause;
+        worker.is_yielding = is_yielding;
         Ok(())
     }
 

@@ -7,7 +7,7 @@ use tessera_policy::Identifier;
 use super::Identities;
 use crate::Result;
 use crate::catalogue::feed::Change;
-use crate::catalogue::{self, removal, summary};
+use crate::catalogue::{self, LocalPatient};
 
 /// A patient's term in an index. It omits the kind and the issuer, which can be typed in several ways, so it may also
 /// lead to other patients' records. It is part of the disk format.
@@ -20,6 +20,7 @@ impl Identities {
     pub(crate) fn affected_by(&self, change: &Change) -> Result<Vec<Identifier>> {
         let patient = match change {
             Change::Patient(identifier) => identifier.clone(),
+            Change::Left(patient) => return self.joined_to(patient),
             Change::Study(uid) => match catalogue::study(self.catalogue.view(), uid)?.map(|it| self.resolve(&it)) {
                 Some(Ok(resolution)) => resolution.local,
                 Some(Err(error)) if error.is_disk_failure() => return Err(error),
@@ -31,24 +32,24 @@ impl Identities {
         self.joined_by_rows(patient).map(Vec::from_iter)
     }
 
-    /// The identifiers of the patients whom a moved study's originals name. The study may have been all that bore out
-    /// their rows. It may block.
-    pub(crate) fn former_patients(&self, uid: &str) -> Result<Vec<Identifier>> {
-        let view = self.catalogue.view();
-        let Some(study) = catalogue::study(view, uid)? else { return Ok(Vec::new()) };
-        if !summary::is_corrected(view, uid)? && !study.is_declared() {
-            return Ok(Vec::new());
+    /// The identifiers whose rows a study can bear out or contradict, even if it belongs under an identifier of its
+    /// own. It may block.
+    pub(crate) fn tested_by(&self, uid: &str) -> Result<Vec<Identifier>> {
+        let study = catalogue::study(self.catalogue.view(), uid)?;
+        match study.and_then(|study| self.stated_patient_id(&study)) {
+            Some(stated) => self.joined_by_rows(stated).map(Vec::from_iter),
+            None => Ok(Vec::new()),
         }
-        let mut named = BTreeSet::new();
-        for (_, original) in removal::other_versions(view, uid)? {
-            let patient = catalogue::patient_of(&original.description);
-            let issuer = self.issuers.of_study(&study.site, &patient.issuer);
-            named.extend(Identifier::hospital(issuer, &patient.patient_id).ok());
+    }
+
+    /// What a patient ID in images means at each of this node's sites, and all that rows join to that.
+    fn joined_to(&self, patient: &LocalPatient) -> Result<Vec<Identifier>> {
+        let mut identifiers = BTreeSet::new();
+        for issuer in self.issuers.at_any_site(&patient.issuer) {
+            if let Ok(local) = Identifier::hospital(issuer, &patient.patient_id) {
+                identifiers.extend(self.joined_by_rows(local)?);
+            }
         }
-        let mut identifiers = Vec::new();
-        for patient in named {
-            identifiers.extend(self.joined_by_rows(patient)?);
-        }
-        Ok(identifiers)
+        Ok(Vec::from_iter(identifiers))
     }
 }

@@ -90,6 +90,11 @@ impl Issuers {
         self.scope(issuer, &suffix(site))
     }
 
+    /// The ledger's names for the issuer in a study of any of this node's sites.
+    pub fn at_any_site(&self, issuer: &str) -> BTreeSet<Issuer> {
+        self.suffixes.iter().map(|suffix| self.scope(issuer, suffix)).collect()
+    }
+
     /// An issuer, possibly empty, that is valid only at another node's site.
     pub fn outside(site: &str, issuer: &str) -> Option<Issuer> {
         Issuer::parse(&scoped(issuer, &suffix(site))).ok()

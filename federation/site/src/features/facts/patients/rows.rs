@@ -232,6 +232,8 @@ impl Rows {
 
     pub fn confirm(&self, batch: &mut Batch, row: &CrosswalkRow) {
         CONFIRMED_IDENTIFIERS.put(&self.store, batch, row, &());
+        // A stored row takes effect at once, and may dispute another.
+        feed::Change::Patient(row.local().clone()).note(batch);
     }
 
     fn read(&self, record: NameHash) -> Result<Vec<Row>> {

@@ -77,7 +77,7 @@ impl Examinations {
         match change {
             Change::Study(uid) | Change::Assessed(uid) | Change::Tied(uid) => self.on_study_change(uid),
             Change::Prompt(id) => self.checks.book.get(id)?.map_or(Ok(()), |prompt| self.update_savings(&prompt)),
-            Change::Patient(_) => {
+            Change::Patient(_) | Change::Left(_) => {
                 let identities = &self.assessor.identities;
                 let patients = BTreeSet::from_iter(identities.affected_by(change)?);
                 for patient in &patients {

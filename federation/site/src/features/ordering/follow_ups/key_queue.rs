@@ -1,13 +1,14 @@
 //! Queues the searches that need keys from the core, and makes them in order of need as far as the budget goes.
 //!
 //! A queued follow-up is unchecked. Its search reads the whole history, so it finds what happened while it waited.
+//! It sends no reminder either, so those whose reminders are about to lapse go ahead of the others.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tessera_consensus::UnixMillis;
 
-use super::record::{FOLLOW_UPS, KEY_QUEUE};
+use super::record::{FOLLOW_UPS, KEY_QUEUE, QUEUED_REMINDERS, number_of};
 use super::worker::PAGE;
 use super::{FollowUp, FollowUps, Lack};
 use crate::retry::{Round, retry_on_error};
@@ -16,6 +17,8 @@ use crate::{Result, lock};
 
 /// How long the queue rests after the budget or the core has refused a key.
 const PAUSE_MS: u64 = 30_000;
+/// A reminder is pressing for so many days before its window ends. The standard budget renews 105,000 in that time.
+const PRESSING_DAYS: i32 = 30;
 
 impl FollowUps {
     /// Whether the keys that the last search used are here for every year.
@@ -56,23 +59,43 @@ impl FollowUps {
             && now.0.abs_diff(self.queue_paused_ms.load(Ordering::SeqCst)) >= PAUSE_MS
     }
 
-    /// Searches for the first page of the queue, until a key is refused.
+    /// Searches for one page of the queue, pressing reminders first, until a key is refused.
     pub(super) async fn check_queued(self: &Arc<Self>, now: UnixMillis) -> Result<Round> {
         let mut round = Round::Done;
         if !self.is_queue_due(now) {
             return Ok(round);
         }
+        let mut searches = 0;
+        let mut after = None;
+        while searches < PAGE && self.is_queue_due(now) {
+            let pressing = self.offload(move |this| this.pressing_after(after)).await?;
+            let Some((cursor, follow_up)) = pressing else { break };
+            round = round.and(retry_on_error(self.check(follow_up, now).await, "a check")?);
+            after = Some(cursor);
+            searches += 1;
+        }
         let mut next = self.offload(Self::find_queue_start).await?;
-        for _ in 0..PAGE {
+        while searches < PAGE && self.is_queue_due(now) {
             let Some((cursor, follow_up)) = next else { break };
             round = round.and(retry_on_error(self.check(follow_up, now).await, "a check")?);
-            if !self.is_queue_due(now) {
-                break;
-            }
             next = self.offload(move |this| this.queued_after(Some(cursor))).await?;
+            searches += 1;
         }
         self.offload(Self::find_queue_start).await?;
         Ok(round)
+    }
+
+    /// The next queued follow-up whose reminder can still be sent, but not for long. The earliest deadline goes first,
+    /// because that order misses none that another would meet.
+    fn pressing_after(&self, after: Option<Cursor>) -> Result<Option<(Cursor, FollowUp)>> {
+        let sites = self.reminding_sites()?;
+        if sites.is_empty() {
+            return Ok(None);
+        }
+        let today = self.assessor.standards.today()?;
+        let after = after.unwrap_or_else(|| Cursor::new(number_of(today.plus(-1)), u64::MAX));
+        let first = FOLLOW_UPS.ordered(&self.store, &QUEUED_REMINDERS, sites, Some(after))?.next().transpose()?;
+        Ok(first.filter(|(cursor, _)| cursor.position() <= number_of(today.plus(PRESSING_DAYS))))
     }
 
     /// Returns the first in the queue, and tells the budget whether there is one. It starts at the lower bound, so that

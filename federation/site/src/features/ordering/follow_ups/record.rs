@@ -214,6 +214,16 @@ pub(super) static KEY_QUEUE: Ordered<FollowUp> = Ordered {
     position: FollowUp::queue_position,
 };
 
+/// Those of [`KEY_QUEUE`] whose patients are owed a reminder, by site and by the last day on which it can be sent.
+pub(super) static QUEUED_REMINDERS: Ordered<FollowUp> = Ordered {
+    name: "queued-reminders",
+    terms: |follow_up| {
+        let is_listed = follow_up.waits_for_keys() && follow_up.reminder_day().is_some();
+        if is_listed { vec![encode(&follow_up.site)] } else { Vec::new() }
+    },
+    position: |follow_up| follow_up.window.map_or(0, |window| number_of(window.until)),
+};
+
 pub(super) static REMINDERS: Ordered<FollowUp> = Ordered {
     name: "reminders",
     terms: |it| Vec::from_iter(it.reminder_day().map(|_| encode(&it.site))),
@@ -246,7 +256,7 @@ tables! {
     /// Study UID and number: an examination that its report advises, and what became of it.
     pub(super) FOLLOW_UPS: Table<(String, u8), FollowUp> {
         number: 725, scope: Node, key: By(encoded), format: Frozen,
-        indexes: [LISTS, CHECKS, KEY_QUEUE, REMINDERS, WATCHING],
+        indexes: [LISTS, CHECKS, KEY_QUEUE, QUEUED_REMINDERS, REMINDERS, WATCHING],
         owner: Study, restore: Awaited, correction: Follows, deletion: With(|study: &OwnStudy| keys_of(&study.0)),
     }
 }

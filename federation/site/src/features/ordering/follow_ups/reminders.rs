@@ -72,13 +72,19 @@ impl FollowUps {
             && !self.assessor.identities.is_under_review(&source)?)
     }
 
-    fn owed(&self, today: Day) -> Result<Vec<FollowUp>> {
-        let (mut terms, mut owed) = (Vec::new(), Vec::new());
+    /// The index terms of the sites that remind their patients.
+    pub(super) fn reminding_sites(&self) -> Result<Vec<Vec<u8>>> {
+        let mut terms = Vec::new();
         for site in &self.persons.config.sites {
             let sends = self.settings(&site.id)?.sends_texts && self.ledger.moved_away(&site.id)?.is_none();
             terms.extend(sends.then(|| encode(&site.id)));
         }
-        for found in FOLLOW_UPS.ordered(&self.store, &REMINDERS, terms, None)? {
+        Ok(terms)
+    }
+
+    fn owed(&self, today: Day) -> Result<Vec<FollowUp>> {
+        let mut owed = Vec::new();
+        for found in FOLLOW_UPS.ordered(&self.store, &REMINDERS, self.reminding_sites()?, None)? {
             let (_, it) = found?;
             if it.reminder_day() > Some(today) || owed.len() == ROUND_MAX {
                 break;

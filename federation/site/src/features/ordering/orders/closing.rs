@@ -58,7 +58,7 @@ impl Orders {
         result
     }
 
-    /// The feed does not name the patient whom a study has left, so each order remembers its patient's studies.
+    /// A study's change leads only to its present patient, so each order remembers its patient's studies.
     fn note_studies(&self, order: &Order) -> Result<()> {
         let identities = &self.input.identities;
         let studies = identities.studies_under(&identities.affected_by(&Change::Patient(order.patient.clone()))?)?;

@@ -277,7 +277,7 @@ impl Alerts {
             let identities = &this.changes.validity.identities;
             let mut patient = identities.affected_by(&change)?;
             if let Some(uid) = change.study() {
-                patient.extend(identities.former_patients(uid)?);
+                patient.extend(identities.tested_by(uid)?);
             }
             // The feed forgets the change before the prompts are checked.
             for prompt in this.make_due_under(patient.iter().map(patient_term).collect())? {

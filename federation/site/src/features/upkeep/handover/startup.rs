@@ -8,10 +8,10 @@ use super::{DEPARTURES, Departure, Digest, SET_ASIDE, STAGED_PAGES};
 use crate::catalogue::{self, Catalogue};
 use crate::features::consultation::CaseWriter;
 use crate::ledger::Ledger;
-use crate::store::Store;
 use crate::store::moving::{
     ARRIVALS, Adopter, Arrival, ArrivalStage, MOVED_FIRST_SITE, Packer, Record, Regrouped, Unfinished, Walk,
 };
+use crate::store::{Store, SweepMark};
 use crate::{Result, SiteConfig};
 
 /// Moves what it is given out of the workers' reach.
@@ -48,6 +48,12 @@ impl Startup<'_> {
         moves.iter().for_each(|it| config.give_up(&it.site));
         let names = moves.iter().map(|it| (it.site.clone(), self.ledger.node_name(&it.to)));
         self.store.moved_sites.get_or_init(|| names.collect());
+        let mut awaits_release = false;
+        for moved in &moves {
+            let departure = DEPARTURES.get(self.store, &moved.site)?;
+            awaits_release |= !departure.is_some_and(|known| known.is_released && known.fence == moved.index.0);
+        }
+        self.store.awaited_release.get_or_init(|| awaits_release);
         unless_disk_full(self.note_first_site(config))?;
         moves.iter().try_for_each(|it| unless_disk_full(self.split(config, &it.site, it.index.0)).map(drop))
     }
@@ -67,6 +73,7 @@ impl Startup<'_> {
         if DEPARTURES.get(self.store, site)?.is_some_and(|it| it.fence == fence) {
             return Ok(());
         }
+        SweepMark::void_all(self.store)?;
         self.show(config, site, &Unfinished)?;
         self.show(config, site, &Regrouped)?;
         DEPARTURES.write(self.store, site, &Departure { fence, is_released: false }).map(drop)

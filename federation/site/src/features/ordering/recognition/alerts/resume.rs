@@ -1,9 +1,10 @@
 //! Lets the alerts go on after a restart where they stopped, without checking every acceptance again.
 //!
-//! Each cause of a check survives a crash. Ledger entries are read again from the checkpoint. The feed keeps its
+//! Each cause of a check survives a crash. Ledger entries are read again from the checkpoint. Whatever changes the
+//! images' support for a row enters the feed in its own batch, so a full disk takes both or neither. The feed keeps its
 //! entries until they are in [`DUE_CHECKS`], where a decision puts itself. An edit of the crosswalk is only counted:
-//! if one was not handled, all acceptances are checked, as they are whenever the checkpoint is void. A full disk voids
-//! it, because the feed then keeps changes only in memory.
+//! if one was not handled, all acceptances are checked, as they are whenever the checkpoint is void. A round on a full
+//! disk voids it, because the feed then keeps the changes that have no batch only in memory.
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::{Epoch, LedgerSize, kernel};

@@ -186,7 +186,7 @@ impl TextedFilms {
         match change {
             Change::Study(uid) => runtime.offload(move || self.consider(&uid)).await,
             Change::Patient(patient) => runtime.offload(move || self.consider_patient(&patient)).await,
-            Change::Assessed(_) | Change::Prompt(_) | Change::Tied(_) => Ok(()),
+            Change::Assessed(_) | Change::Prompt(_) | Change::Tied(_) | Change::Left(_) => Ok(()),
         }
     }
 

@@ -100,6 +100,7 @@ impl Referrals {
             return Ok(false);
         };
         store.delete_owned(&mut batch, &referral)?;
+        self.stage_counts(&mut batch, Some(&referral), None)?;
         store.submit(batch)?;
         self.recount(Some(&referral), None);
         Ok(true)

@@ -73,6 +73,7 @@ impl Referrals {
         });
         REFERRALS.put(&cases.store, &mut batch, &id, referral);
         RECENT_REFERRALS.put(&cases.store, &mut batch, &id, &id);
+        self.stage_counts(&mut batch, before.as_ref(), Some(referral))?;
         let ticket = cases.messages.submit(batch)?;
         for side in Side::BOTH {
             cases.store.wakeups.announce(Audience::Site(referral.site(side)), &[Topic::Referrals]);

@@ -9,8 +9,8 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::Message;
 use tessera_storage::engine::Batch;
 
-use super::wire::{Counts, Flow, REFERRAL_FIGURES, Referral, SiteFigures};
-use super::{Referrals, State};
+use super::Referrals;
+use super::wire::{Counts, Flow, REFERRAL_FIGURES, SiteFigures};
 use crate::store::tables;
 use crate::{Caller, DAY_MS, Result, lock};
 
@@ -24,25 +24,6 @@ tables! {
     REPORTED_REFERRALS: Table<SiteId, SiteFigures> {
         number: Prefix::ReferralFigures, scope: Node, key: By(|site| text(site.as_str())), format: Frozen, indexes: [],
         owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("there is one for each site"),
-    }
-}
-
-pub(super) type Totals = BTreeMap<Flow, Counts>;
-
-fn add(totals: &mut Totals, referral: &Referral, change: i32) {
-    let it = referral.letter();
-    let flow = Flow { month: it.month, from: it.by.site.clone(), to: it.to.clone(), kind: it.kind };
-    let counts = totals.entry(flow.clone()).or_default();
-    let count = match referral.state() {
-        State::Waiting => &mut counts.waiting,
-        State::Accepted => &mut counts.accepted,
-        State::Declined => &mut counts.declined,
-        State::Cancelled => &mut counts.cancelled,
-        State::Completed => &mut counts.completed,
-    };
-    *count = count.saturating_add_signed(change);
-    if *counts == Counts::default() {
-        totals.remove(&flow);
     }
 }
 
@@ -67,29 +48,6 @@ fn merged(SiteFigures(mut rows): SiteFigures, known: Option<SiteFigures>) -> Sit
 }
 
 impl Referrals {
-    /// Reads all referrals after a start, and again only if one changed meanwhile.
-    fn count(&self) -> Result<Totals> {
-        if let Some(totals) = &*lock(&self.totals) {
-            return Ok(totals.clone());
-        }
-        let (revision, mut totals) = (self.revision.load(Ordering::SeqCst), Totals::new());
-        self.cases.book.for_each_referral(|it| add(&mut totals, &it, 1))?;
-        let _updating = lock(&self.updating);
-        if self.revision.load(Ordering::SeqCst) == revision {
-            *lock(&self.totals) = Some(totals.clone());
-        }
-        Ok(totals)
-    }
-
-    /// Counts a change that was submitted. Hold the lock.
-    pub(super) fn recount(&self, before: Option<&Referral>, after: Option<&Referral>) {
-        if let Some(totals) = &mut *lock(&self.totals) {
-            before.into_iter().for_each(|it| add(totals, it, -1));
-            after.into_iter().for_each(|it| add(totals, it, 1));
-        }
-        self.revision.fetch_add(1, Ordering::SeqCst);
-    }
-
     /// What the caller's site has sent and received, or at a regulator what all sites have reported. It blocks.
     pub fn figures(&self, caller: &Caller) -> Result<BTreeMap<Flow, Counts>> {
         let mut figures = self.count()?;

@@ -19,6 +19,7 @@ pub(crate) mod results;
 mod screening;
 mod state;
 mod steps;
+mod totals;
 mod uses;
 mod watch;
 pub mod wire;
@@ -105,7 +106,7 @@ pub struct Referrals {
     /// By site and regulator: the day and the hash of the last report.
     last_reports: Mutex<BTreeMap<Parties, (u64, blake3::Hash)>>,
     /// The counts of all stored referrals, once they have been read. They change only under `updating`.
-    totals: Mutex<Option<figures::Totals>>,
+    totals: Mutex<Option<totals::Totals>>,
     /// The monotonic time at which all recent referrals were last checked.
     swept: Mutex<Option<UnixMillis>>,
     /// The monotonic times of the recent prefetches.

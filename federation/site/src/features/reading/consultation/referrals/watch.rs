@@ -125,7 +125,7 @@ impl Referrals {
         }
         match change {
             Change::Study(uid) | Change::Assessed(uid) | Change::Tied(uid) => self.follow_booked(&uid).await,
-            Change::Patient(_) | Change::Prompt(_) => Ok(()),
+            Change::Patient(_) | Change::Left(_) | Change::Prompt(_) => Ok(()),
         }
     }
 
