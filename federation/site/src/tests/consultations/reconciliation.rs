@@ -33,9 +33,9 @@ fn sign(alliance: &Alliance, id: &str) {
     alliance.submit("chest", id, Submission { is_confirmed: true, ..report("未见异常。") }).unwrap();
 }
 
-fn reset_clinic(world: &mut World, image: &MemoryImage) {
+fn reset(world: &mut World, node: usize, image: &MemoryImage) {
     world.commit();
-    world.restart_with(CLINIC, |host| host.disk = MemoryEngine::restore(image).auto_flush(true));
+    world.restart_with(node, |host| host.disk = MemoryEngine::restore(image).auto_flush(true));
     world.commit_times(2);
 }
 
@@ -221,13 +221,13 @@ fn a_lost_case_returns_whatever_became_of_the_point() {
                 backup.disk = alliance[CLINIC].host.disk.image();
             }
             Snapshot => {
-                reset_clinic(&mut alliance.world, &image);
+                reset(&mut alliance.world, CLINIC, &image);
                 alliance.tell_points();
                 ok(alliance[CLINIC].restrictions().note_rollback(alliance.now()));
             }
             UnnoticedSnapshot => {
                 alliance.tell_points();
-                reset_clinic(&mut alliance.world, &image);
+                reset(&mut alliance.world, CLINIC, &image);
                 exchange(&alliance, C, CLINIC);
                 alliance.tell_points();
                 backup.disk = alliance[CLINIC].host.disk.image();
@@ -240,6 +240,27 @@ fn a_lost_case_returns_whatever_became_of_the_point() {
         let case = alliance.at(CLINIC).book.get(&id.parse().unwrap()).unwrap();
         assert!(case.is_some_and(|case| case.state.signed().is_some()), "{history:?}");
     }
+}
+
+#[test]
+fn a_point_that_its_node_has_forgotten_in_a_reset_is_void() {
+    let mut world = World::new();
+    world.tell_points();
+    let first = world.point_at(CLINIC, C).unwrap();
+    let image = world[C].host.disk.image();
+    world.executor.advance(60_000);
+    world.commit_times(2);
+    exchange(&world, C, CLINIC);
+    world.tell_points();
+    let forgotten = world.point_at(CLINIC, C).unwrap();
+    world.executor.advance(60_000);
+    reset(&mut world, C, &image);
+    exchange(&world, C, CLINIC);
+    let messages = &world[C].exchange.messages;
+    let next = messages.begin_period().unwrap();
+    assert!(first < forgotten && forgotten < next);
+    let exchanges = |period| messages.exchanged_since(&world[CLINIC].site_id(), period).unwrap().map(|all| all.len());
+    assert_eq!([first, forgotten, next].map(exchanges), [Some(1), None, Some(0)]);
 }
 
 #[test]

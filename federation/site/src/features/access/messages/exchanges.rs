@@ -47,6 +47,11 @@ tables! {
         number: 926, scope: Federation, key: By(encoded), format: Frozen, indexes: [BY_PERIOD],
         owner: Node, restore: Backup, correction: Impersonal, deletion: When("it is 366 days old"),
     }
+    /// Period: that this node has begun it.
+    BEGUN_PERIODS: Table<u64, ()> {
+        number: 984, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("a backup of any age may name it"),
+    }
     /// Site: the last period of which exchanges with it were deleted.
     PRUNED_PERIOD: Table<SiteId, u64> {
         number: 927, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
@@ -67,11 +72,15 @@ pub(crate) fn note_exchange(store: &Store, batch: &mut Batch, parties: Parties, 
 impl Messages {
     /// Returns the new period's number, which nobody may hear of before it is durable.
     ///
-    /// Numbers follow the ledger's time only so that old exchanges can be found for deletion.
+    /// Numbers follow the ledger's time, so that old exchanges can be found for deletion, and a machine that was reset
+    /// to a snapshot does not use a number twice.
     pub(crate) fn begin_period(&self) -> Result<u64> {
         let last = CURRENT_PERIOD.get(&self.store, &())?.unwrap_or(0);
         let period = self.clock.lower_bound().0.max(last + 1);
-        CURRENT_PERIOD.write(&self.store, &(), &period)?;
+        let mut batch = Batch::new();
+        CURRENT_PERIOD.put(&self.store, &mut batch, &(), &period);
+        BEGUN_PERIODS.put(&self.store, &mut batch, &period, &());
+        self.store.submit(batch)?;
         Ok(period)
     }
 
@@ -94,7 +103,8 @@ impl Messages {
         }
         // Checked last, because exchanges may be deleted meanwhile.
         let is_whole = PRUNED_PERIOD.get(&self.store, other)? < Some(period);
-        let has_begun = Some(period) <= CURRENT_PERIOD.get(&self.store, &())?;
+        // A machine that was reset has forgotten a period, and has noted later exchanges under an earlier one.
+        let has_begun = BEGUN_PERIODS.get(&self.store, &period)?.is_some();
         Ok((is_whole && has_begun).then_some(exchanged))
     }
 
