@@ -1,5 +1,6 @@
 //! Generates `docs/reference/cli.md` and `configuration.md` from the code, and checks that they are up to date.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use clap::{Arg, ArgAction, Command};
@@ -31,6 +32,9 @@ const OPTIONAL_SECTIONS: &str = "[oidc]\nissuer = ''\nclient_id = ''\nredirect_u
     [[platform]]\nname = ''\nurl = ''\n\
     [[cloud]]\nname = ''\nurl = ''\n\
     [[results]]\nname = ''\n[monitoring]\n[alerts]\nwebhook = ''\n[audit_export]\naddress = ''\n";
+/// An option that is the same in this many commands is described once.
+const COMMON_OPTION_USES: usize = 20;
+const ARGUMENT_HEADER: [&str; 3] = ["Argument", "Default", "Description"];
 const REGENERATE: &str = "TESSERA_GOLDEN=write cargo nextest run --workspace -E 'test(cli::reference)'";
 
 #[test]
@@ -67,12 +71,53 @@ fn cli_page() -> String {
     let mut root = super::command();
     root.build();
     let mut page = format!("# Command-line reference\n{}{}", description(&root), notes(&root));
+    let common = common_options(&root);
+    page += "\n## Common options\n\nEach command names those of these options that it takes.\n";
+    page += &table(ARGUMENT_HEADER, common.iter().cloned());
     let find = |name: &&str| root.find_subcommand(name).expect("a command");
     for (heading, names) in GROUPS {
         page += &format!("\n## {heading}\n{}", index(names.iter().map(find)));
-        page.extend(names.iter().map(|name| command_section(find(name), "###")));
+        page.extend(names.iter().map(|name| command_section(find(name), "###", &common)));
     }
     page
+}
+
+fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
+    command.get_arguments().filter(|argument| !argument.is_hide_set() && argument.get_id() != "help")
+}
+
+fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
+    command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set())
+}
+
+fn common_options(root: &Command) -> Vec<[String; 3]> {
+    let mut uses = BTreeMap::<[String; 3], usize>::new();
+    let mut unvisited = Vec::from_iter(subcommands(root));
+    while let Some(command) = unvisited.pop() {
+        for argument in arguments(command) {
+            *uses.entry(argument_row(argument)).or_default() += 1;
+        }
+        unvisited.extend(subcommands(command));
+    }
+    uses.retain(|_, count| *count >= COMMON_OPTION_USES);
+    uses.into_keys().collect()
+}
+
+fn argument_table(command: &Command, common: &[[String; 3]]) -> String {
+    let mut rows = Vec::new();
+    let mut common_names = Vec::new();
+    for argument in arguments(command) {
+        let row = argument_row(argument);
+        match argument.get_long() {
+            Some(name) if common.contains(&row) => common_names.push(format!("`--{name}`")),
+            _ => rows.push(row),
+        }
+    }
+    let mut text = table(ARGUMENT_HEADER, rows);
+    if !common_names.is_empty() {
+        text += &format!("\n[Common options](#common-options): {}.\n", common_names.join(", "));
+    }
+    text
 }
 
 fn full_name(command: &Command) -> &str {
@@ -87,17 +132,15 @@ fn index<'a>(commands: impl Iterator<Item = &'a Command>) -> String {
     table(["Command", "Description"], commands.map(row))
 }
 
-fn command_section(command: &Command, level: &str) -> String {
+fn command_section(command: &Command, level: &str, common: &[[String; 3]]) -> String {
     let usage = command.clone().render_usage().to_string();
     let usage: Vec<&str> = usage.trim_start_matches("Usage:").lines().map(str::trim).collect();
     let mut text = format!("\n{level} {}\n{}", full_name(command), description(command));
     text += &format!("\n```text\n{}\n```\n", usage.join("\n"));
-    let arguments = command.get_arguments().filter(|argument| !argument.is_hide_set() && argument.get_id() != "help");
-    text += &table(["Argument", "Default", "Description"], arguments.map(argument_row));
+    text += &argument_table(command, common);
     text += &notes(command);
-    let subcommands = || command.get_subcommands().filter(|command| !command.is_hide_set());
-    text += &index(subcommands());
-    text.extend(subcommands().map(|command| command_section(command, "####")));
+    text += &index(subcommands(command));
+    text.extend(subcommands(command).map(|subcommand| command_section(subcommand, "####", common)));
     text
 }
 
