@@ -33,13 +33,14 @@ pub fn follow_ups(truth: &Truth, advised: &[Exam], when: &str) -> Question {
     let ask = move |driver: &Driver| {
         let mut facts = Vec::new();
         let mut foreign = Vec::new();
+        let mut is_partial = false;
         for state in ["open", "undated", "done", "closed"] {
             for it in list(&driver.user(doctor).post("/follow-ups/search", &json!({"list": state}))?["items"]) {
                 let own = fields(it, &["study_uid", "due", "is_overdue"]);
                 let performed = fields(&it["performed"], &["site", "study_uid", "date"]);
                 facts.push(format!("{state} {own}: {performed}").replace('-', ""));
-                // Otherwise a search that never runs would look like an opt-out.
-                facts.extend(list(&it["missing"]).iter().map(text).filter(|it| it == "unchecked"));
+                // Any new entry about the patient starts a search. One that never ran would look like an opt-out.
+                is_partial |= list(&it["missing"]).iter().any(|lack| lack == "unchecked");
                 if let Some(repeat) = it["performed"]["study_uid"].as_str()
                     && ever_own.get(&text(&it["study_uid"])).is_some_and(|studies| !studies.contains(repeat))
                 {
@@ -47,7 +48,8 @@ pub fn follow_ups(truth: &Truth, advised: &[Exam], when: &str) -> Question {
                 }
             }
         }
-        Ok(Answer { facts, foreign, ..Answer::default() })
+        let body = json!({"missing": is_partial.then_some("unchecked")});
+        Ok(Answer { facts, foreign, is_partial, body, ..Answer::default() })
     };
     Question::asking(Kind::FollowUp, format!("follow-ups {when}"), expected.collect(), Box::new(ask))
 }
