@@ -19,7 +19,7 @@ use crate::features::recalls::Cause;
 use crate::features::validity::OnScreen;
 use crate::store::{Prefix, VAULT};
 use crate::tests::films;
-use crate::tests::harness::{A, B, EXAMINED, error_code, identifier, ok, patient, ready, treatment_at_b};
+use crate::tests::harness::{A, B, EXAMINED, SECOND_MS, error_code, identifier, ok, patient, ready, treatment_at_b};
 
 fn fetched() -> Scene {
     let scene = Scene::linked();
@@ -122,11 +122,53 @@ fn the_first_recall_closes_a_copy_that_was_fetched_twice() {
     let scene = fetched();
     scene.fetch(&scene[B].physician(), PERSON).unwrap();
     scene[A].remove_rows(&[ROW]);
+    deliver_first_recall(&scene);
+    assert_eq!((scene[A].exchange.messages.queued().unwrap().len(), closed(&scene)), (1, Some(Closed::Unlinked)));
+}
+
+/// Has the holder check its disclosures, and delivers only the first recall.
+fn deliver_first_recall(scene: &Scene) {
     let exchange = &scene[A].exchange;
     ok(exchange.recalls.on_change(Change::Study(EXAMINED.into())));
     let queued = exchange.messages.queued().unwrap();
     assert!(ok(exchange.messages.deliver(&queued[0])));
-    assert_eq!((queued.len(), closed(&scene)), (2, Some(Closed::Unlinked)));
+}
+
+#[test]
+fn the_recall_of_a_later_disclosure_closes_a_copy_that_does_not_rest_on_it() {
+    for has_arrived in [true, false] {
+        let scene = fetched();
+        scene.executor.advance(SECOND_MS);
+        let request =
+            FetchStudy { patient: PERSON.into(), study: EXAMINED.into(), purpose: Purpose::Treatment, holder: None };
+        let lock = ready(scene[B].base.catalogue.lock_study(EXAMINED));
+        let reports = ok(scene[B].disclosure.retrieval.fetch_reports(&scene[B].physician(), &request, &lock));
+        drop(lock);
+        if !has_arrived {
+            let mut batch = Batch::new();
+            RECEIVED_DISCLOSURES.delete(&scene[B].base.store, &mut batch, &reports.disclosure);
+            scene[B].base.store.submit(batch).unwrap();
+        }
+        scene[A].remove_rows(&[ROW]);
+        deliver_first_recall(&scene);
+        assert_eq!([closed(&scene), scene.why_closed_to_device()], [Some(Closed::InDoubt); 2]);
+        scene.recall();
+        assert_eq!(closed(&scene), Some(Closed::Unlinked));
+    }
+}
+
+#[test]
+fn a_late_recall_leaves_a_copy_open_that_was_fetched_again_since_the_correction() {
+    let scene = fetched();
+    scene[A].remove_rows(&[ROW]);
+    ok(scene[A].exchange.recalls.on_change(Change::Study(EXAMINED.into())));
+    scene[A].load_rows(&[ROW]);
+    scene.replicate();
+    scene.executor.advance(SECOND_MS);
+    scene.fetch(&scene[B].physician(), PERSON).unwrap();
+    scene.recall();
+    assert_eq!(scene.notices(&scene[B].physician()), [Cause::Unlinked]);
+    assert_eq!(closed(&scene), None);
 }
 
 #[test]

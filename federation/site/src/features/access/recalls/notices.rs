@@ -1,24 +1,25 @@
 //! Receives recalls: closes the working copy, and keeps a notice until somebody acknowledges it.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::wire::encode;
 use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::DisclosureId;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::Message;
 use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
-use crate::catalogue::copies::CopyId;
+use crate::catalogue::copies::{self, CopyId};
 use crate::catalogue::{Catalogue, outside};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::disclosure::{Received, SIGNED_RECEIPTS, WorkingCopies};
+use crate::features::disclosure::{Holder, RECEIVED_DISCLOSURES, Received, SIGNED_RECEIPTS, WorkingCopies};
 use crate::features::messages::MessageHandler;
-use crate::features::provenance::{Cause, Recall};
+use crate::features::provenance::{Cause, Position, Recall};
 use crate::features::validity::COPY_RECALLS;
 use crate::store::moving::{ARRIVALS, moves};
 use crate::store::wakeups::{Audience, Topic};
@@ -27,6 +28,9 @@ use crate::{Caller, Result, message};
 
 /// Users of one notice, and recalled disclosures of one copy. One that this node has signed for is always recorded.
 const OF_STUDY_MAX: usize = 4_096;
+
+/// A copy's recalled disclosures, each with its cause and with the positions that it is limited to, if any.
+type Recalled = BTreeMap<DisclosureId, (Cause, Vec<Position>)>;
 
 tables! {
     /// Notice ID: the recall of another hospital's study, and the users who had fetched it.
@@ -137,6 +141,32 @@ impl RecallNotices {
         })
     }
 
+    /// Lets a correction close the site's earlier disclosures of the copy too, whose own recalls may be held up.
+    ///
+    /// The copy need not rest on the holder's latest disclosure: that may have been of the reports alone, or a transfer
+    /// that never got here. A disclosure that is known to be later than the recalled one stands.
+    fn close_earlier(&self, recalled: &mut Recalled, copy: &CopyId, site: &SiteId, recall: &Recall) -> Result<()> {
+        let cause = match recall.cause {
+            // They concern only the recalled disclosure's user and purpose.
+            Cause::Restricted | Cause::Unconfirmed => return Ok(()),
+            // An earlier disclosure may have rested on other links.
+            Cause::Unlinked => Cause::InDoubt,
+            cause => cause,
+        };
+        let Some(record) = copies::copy(self.catalogue.view(), copy)? else { return Ok(()) };
+        let named = RECEIVED_DISCLOSURES.get(&self.store, &recall.disclosure)?;
+        for authorisation in &record.authorisations {
+            let Some(other) = RECEIVED_DISCLOSURES.get(&self.store, &authorisation.disclosure)? else { continue };
+            let is_recallable = other.request.requester_site == *site && Holder::is_watched(&other.request);
+            let is_earlier = named.as_ref().is_none_or(|named| other.request.created < named.request.created);
+            let is_closed = recalled.get(&other.id).is_some_and(|(_, only_for)| only_for.is_empty());
+            if is_recallable && is_earlier && !is_closed {
+                recalled.insert(other.id, (cause, Vec::new()));
+            }
+        }
+        Ok(())
+    }
+
     fn put_notice(&self, batch: &mut Batch, site: &SiteId, mut recall: Recall, patient: Vec<Identifier>) -> Result<()> {
         let known = self.notice_to_join(batch, site, &mut recall)?;
         let id = self.notice_id(site, &recall, recall.cause);
@@ -173,6 +203,7 @@ impl MessageHandler for RecallNotices {
         let has_room = recalled.len() < OF_STUDY_MAX || receipt.is_some() || recalled.contains_key(&recall.disclosure);
         if is_here && !would_reopen && recall.cause != Cause::Unconfirmed && has_room {
             recalled.insert(recall.disclosure, (recall.cause, recall.only_for.clone()));
+            self.close_earlier(&mut recalled, &copy, &message.to, &recall)?;
             COPY_RECALLS.put(&self.store, &mut batch, &copy, &recalled);
         }
         // A restore or a move may have taken both the copy and the receipt of a study that doctors have seen.

@@ -156,7 +156,7 @@ impl Recalls {
     pub(crate) async fn on_change(self: &Arc<Self>, change: Change) -> Result<()> {
         let Some(uid) = change.study() else { return Ok(()) };
         crate::lock(&self.relinked).remove(uid);
-        // Newest first, because a copy rests on its latest disclosure, and the link may fail after any message.
+        // Newest first, because a correction also closes the earlier ones, and the link may fail after any message.
         for before in self.holder.watched.of(uid)?.into_iter().rev() {
             let is_erased = self.holder.registrations.has_erasure_decision(uid)?;
             let study = catalogue::study(self.holder.catalogue.view(), uid)?;
