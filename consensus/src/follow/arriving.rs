@@ -46,8 +46,8 @@ const PATIENCE_MS: u64 = 600_000;
 const FRESH_MS: u64 = 300_000;
 /// A download waits for unresponsive peers for its elapsed time divided by this.
 const SILENCE_DIVISOR: u64 = 10;
-/// The upper limit of that wait. It is below the no-progress timeout, [`PATIENCE_MS`], so that there is still time to
-/// switch to a newer snapshot before the download is abandoned.
+/// The upper limit of that wait. It is below the no-progress timeout, so that there is still time to switch to a newer
+/// snapshot before the download is abandoned.
 const SILENCE_MS_MAX: u64 = 480_000;
 
 /// Nodes of the tree in one answer.
