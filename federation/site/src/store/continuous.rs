@@ -99,6 +99,16 @@ impl Store {
         self.journal.shipping.copy.get().is_some()
     }
 
+    /// Waits a few seconds at most until a copy has all that is durable. Without a copy, it returns `false`.
+    ///
+    /// A copy is compared with the database before it is continued, so `true` also means that a reset of the machine to
+    /// a snapshot has not gone unnoticed.
+    pub(crate) async fn is_copy_current(&self) -> bool {
+        let Some(copy) = self.journal.shipping.copy.get() else { return false };
+        let Some((runtime, _)) = self.journal.runtime.get() else { return false };
+        self.uncopied_since().is_none() && runtime.timeout(WAIT_MAX, copy.shipped()).await == Some(true)
+    }
+
     /// Since when awaited changes are acknowledged without the copy.
     pub fn uncopied_since(&self) -> Option<UnixMillis> {
         *lock(&self.journal.shipping.failing_since)

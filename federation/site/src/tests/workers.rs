@@ -58,7 +58,9 @@ fn an_idle_site_has_only_the_timers_of_the_clock_floor_and_the_lookup_anchor() {
 
 #[test]
 fn nodes_have_each_others_points_seconds_after_their_start() {
-    let world = World::with_workers();
+    let world = World::new();
+    world.attach_copies();
+    let world = world.start_workers();
     idle(&world, 10 * SECOND_MS);
     assert!(world.point_at(A, CLINIC).is_some() && world.point_at(CLINIC, A).is_some());
 }

@@ -11,6 +11,7 @@ use super::{Alliance, CHEST, new_case, report};
 use crate::features::consultation::{NewCase, Step, Submission};
 use crate::features::messages::{NODE_RESTORED, note_exchange};
 use crate::features::reconciliation::wire::{Body, Cause, NodeRequest};
+use crate::store::CopyLink;
 use crate::tests::harness::{A, B, C, CLINIC, World, ok, site_id};
 use crate::{DAY_MS, lock};
 
@@ -122,6 +123,7 @@ fn a_restored_node_asks_each_node_once_for_all_their_sites() {
 #[test]
 fn a_point_is_told_once_and_then_only_after_an_exchange() {
     let mut world = World::new();
+    world.attach_copies();
     lock(&world.network.old_release).insert(world[B].id());
     lock(&world.network.cut_off).insert(world[C].id());
     let tell = |world: &World, node: usize| ok(world[node].exchange.inbox.reconciliation.tell_points());
@@ -136,6 +138,7 @@ fn a_point_is_told_once_and_then_only_after_an_exchange() {
     lock(&world.network.cut_off).clear();
     world.executor.advance(40 * DAY_MS);
     world.restart_with(CLINIC, |_| {});
+    world.attach_copies();
     world.commit_times(2);
     tell(&world, CLINIC);
     assert_eq!(points(&world), [first, None, None]);
@@ -239,6 +242,26 @@ fn a_lost_case_returns_whatever_became_of_the_point() {
         finish(&alliance);
         let case = alliance.at(CLINIC).book.get(&id.parse().unwrap()).unwrap();
         assert!(case.is_some_and(|case| case.state.signed().is_some()), "{history:?}");
+    }
+}
+
+#[test]
+fn a_case_lost_in_a_reset_that_no_copy_shows_returns_with_the_next_restore() {
+    for link in [None, Some(CopyLink::Unreachable)] {
+        let mut alliance = Alliance::new();
+        alliance.tell_points();
+        let image = alliance[CLINIC].host.disk.image();
+        let id = open_case(&alliance);
+        sign(&alliance, &id);
+        reset(&mut alliance.world, CLINIC, &image);
+        if let Some(link) = link {
+            alliance.copy_of(CLINIC).set_link(link);
+        }
+        ok(alliance[C].exchange.inbox.reconciliation.tell_points());
+        let backup = alliance.backup_of(CLINIC);
+        alliance.world.restore_with_points(CLINIC, &backup);
+        finish(&alliance);
+        assert_eq!(alliance.statuses("doctor", &id), ["final"], "{link:?}");
     }
 }
 

@@ -55,8 +55,16 @@ impl World {
         point.expect("a working disk").map(|point| point.period)
     }
 
-    /// Each node tells the others its point.
+    /// Gives each node that has none a continuous copy, without which it keeps no point.
+    pub fn attach_copies(&self) {
+        for node in [A, B, C, CLINIC] {
+            self.copy_of(node);
+        }
+    }
+
+    /// Each node has a continuous copy, and tells the others its point.
     pub fn tell_points(&self) {
+        self.attach_copies();
         for node in [A, B, C, CLINIC] {
             ok(self[node].exchange.inbox.reconciliation.tell_points());
         }

@@ -3,6 +3,9 @@
 //! A node tells each other node the number of a new period once, and then whenever the two have exchanged something. A
 //! copy or a backup has the point that was current when it was made, so a restore brings back the right one, and no
 //! clocks are compared. A point that does not arrive is not repeated: the earlier one only asks for more.
+//!
+//! A node keeps a point only while its continuous copy is current. Without the copy, it cannot tell whether its machine
+//! was reset to a snapshot, and so whether it still has all that came before the point.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -141,7 +144,11 @@ impl Reconciliation {
 
     /// Keeps the point of the node that the transport has authenticated.
     pub(crate) async fn take_point(&self, from: NodeId, question: &Message) -> Result<PointKept> {
-        let kept = self.keep_point(from, &NextPoint::from_bytes(&question.body)?)?;
+        let next = NextPoint::from_bytes(&question.body)?;
+        if !self.store.is_copy_current().await {
+            return Ok(PointKept(false));
+        }
+        let kept = self.keep_point(from, &next)?;
         // A confirmed point that a power failure took would pass for a reset of the machine.
         self.store.sync().await?;
         Ok(kept)
