@@ -13,7 +13,7 @@ use super::harness::{A, B, STUDY, World, error_code, ok, patient, ready};
 use crate::catalogue::copies::{self, Closed};
 use crate::features::audit::{Action, AuditFilter};
 use crate::features::break_glass::OpenCase;
-use crate::features::disclosure::{FetchStudy, Fetched};
+use crate::features::disclosure::{FetchStudy, Fetched, RECEIVED_DISCLOSURES};
 use crate::features::validity::OnScreen;
 use crate::ports::Priority;
 use crate::{Caller, Result, lock};
@@ -82,6 +82,19 @@ fn an_arriving_copy_is_only_a_preview_for_those_who_may_see_the_complete_one() {
     ending.send(None).unwrap();
     ok(fetch);
     assert_eq!((closed(&world, &doctor, Purpose::Treatment), audited_fetches(&world)), ([None; 2], 1));
+}
+
+#[test]
+fn a_disclosure_keeps_the_time_of_its_offer_when_its_transfer_ends() {
+    let world = World::with_study();
+    world.grant(A, &patient(1));
+    let created = || RECEIVED_DISCLOSURES.all(&world[B].base.store).unwrap()[0].request.created;
+    let (fetch, ending) = paused(&world, prefetch(&world, STUDY));
+    let offered = created();
+    world.executor.advance(1_000);
+    ending.send(None).unwrap();
+    ok(fetch);
+    assert_eq!(created(), offered);
 }
 
 #[test]

@@ -79,6 +79,9 @@ impl Received {
         let copy_id = CopyId { holder: study.site.clone(), record: study.record, revision: study.revision };
         let _listing = crate::lock(&validity.origins.listing);
         let may_be_erased = validity.origins.recalls(&copy_id)?.remove(&id) == Some((Cause::Restricted, Vec::new()));
+        // Recalls compare disclosures by their start, and a long transfer may end after a later one.
+        let kept = RECEIVED_DISCLOSURES.get(&validity.store, &id)?;
+        let created = kept.map_or_else(|| validity.clock.now(), |kept| kept.request.created);
         let request = RetrievalRequest {
             version: v1::VERSION,
             id: retrieval,
@@ -92,7 +95,7 @@ impl Received {
             purpose,
             basis,
             break_glass,
-            created: validity.clock.now(),
+            created,
             seen,
         };
         // No recall would take the name off the disclosure of a case or review.
