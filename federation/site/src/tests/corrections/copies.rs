@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures::FutureExt;
 use futures::channel::oneshot;
+use tessera_federation::DisclosureId;
 use tessera_policy::{ConsentId, Level, Purpose, Role, Rules, Title};
 use tessera_storage::engine::Batch;
 
@@ -126,6 +127,15 @@ fn the_first_recall_closes_a_copy_that_was_fetched_twice() {
     assert_eq!((scene[A].exchange.messages.queued().unwrap().len(), closed(&scene)), (1, Some(Closed::Unlinked)));
 }
 
+/// Has the holder check its disclosures, and delivers only the recall of one.
+fn deliver_recall_of(scene: &Scene, disclosure: DisclosureId) {
+    let exchange = &scene[A].exchange;
+    ok(exchange.recalls.on_change(Change::Study(EXAMINED.into())));
+    let queued = exchange.messages.queued().unwrap();
+    let named = queued.iter().find(|queued| queued.about == *disclosure.as_bytes());
+    assert!(ok(exchange.messages.deliver(named.unwrap())));
+}
+
 /// Has the holder check its disclosures, and delivers only the first recall.
 fn deliver_first_recall(scene: &Scene) {
     let exchange = &scene[A].exchange;
@@ -136,21 +146,26 @@ fn deliver_first_recall(scene: &Scene) {
 
 #[test]
 fn the_recall_of_a_later_disclosure_closes_a_copy_that_does_not_rest_on_it() {
-    for has_arrived in [true, false] {
+    // The time between the two disclosures, and whether the requester has its record of the first and of the second.
+    for (pause_ms, has_records) in
+        [(SECOND_MS, [true, true]), (SECOND_MS, [true, false]), (SECOND_MS, [false, true]), (0, [true, true])]
+    {
         let scene = fetched();
-        scene.executor.advance(SECOND_MS);
+        let store = &scene[B].base.store;
+        let first = RECEIVED_DISCLOSURES.all(store).unwrap()[0].id;
+        scene.executor.advance(pause_ms);
         let request =
             FetchStudy { patient: PERSON.into(), study: EXAMINED.into(), purpose: Purpose::Treatment, holder: None };
         let lock = ready(scene[B].base.catalogue.lock_study(EXAMINED));
         let reports = ok(scene[B].disclosure.retrieval.fetch_reports(&scene[B].physician(), &request, &lock));
         drop(lock);
-        if !has_arrived {
-            let mut batch = Batch::new();
-            RECEIVED_DISCLOSURES.delete(&scene[B].base.store, &mut batch, &reports.disclosure);
-            scene[B].base.store.submit(batch).unwrap();
+        for (disclosure, has_record) in [first, reports.disclosure].iter().zip(has_records) {
+            if !has_record {
+                RECEIVED_DISCLOSURES.remove(store, disclosure).unwrap();
+            }
         }
         scene[A].remove_rows(&[ROW]);
-        deliver_first_recall(&scene);
+        deliver_recall_of(&scene, reports.disclosure);
         assert_eq!([closed(&scene), scene.why_closed_to_device()], [Some(Closed::InDoubt); 2]);
         scene.recall();
         assert_eq!(closed(&scene), Some(Closed::Unlinked));

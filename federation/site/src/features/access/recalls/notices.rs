@@ -155,13 +155,19 @@ impl RecallNotices {
         };
         let Some(record) = copies::copy(self.catalogue.view(), copy)? else { return Ok(()) };
         let named = RECEIVED_DISCLOSURES.get(&self.store, &recall.disclosure)?;
-        for authorisation in &record.authorisations {
-            let Some(other) = RECEIVED_DISCLOSURES.get(&self.store, &authorisation.disclosure)? else { continue };
+        let is_known_to_stand = |other: Received| {
             let is_recallable = other.request.requester_site == *site && Holder::is_watched(&other.request);
-            let is_earlier = named.as_ref().is_none_or(|named| other.request.created < named.request.created);
-            let is_closed = recalled.get(&other.id).is_some_and(|(_, only_for)| only_for.is_empty());
-            if is_recallable && is_earlier && !is_closed {
-                recalled.insert(other.id, (cause, Vec::new()));
+            let is_later = named.as_ref().is_some_and(|named| other.request.created > named.request.created);
+            is_later || !is_recallable
+        };
+        for id in record.authorisations.iter().map(|authorisation| authorisation.disclosure) {
+            let is_closed = recalled.get(&id).is_some_and(|(_, only_for)| only_for.is_empty());
+            if id == recall.disclosure || is_closed {
+                continue;
+            }
+            // A crash can separate an authorisation from its record. Closing it costs only a new fetch.
+            if !RECEIVED_DISCLOSURES.get(&self.store, &id)?.is_some_and(is_known_to_stand) {
+                recalled.insert(id, (cause, Vec::new()));
             }
         }
         Ok(())
