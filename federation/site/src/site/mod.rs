@@ -245,7 +245,7 @@ impl Site {
         users.audit.recover();
         users.audit.fetchers.add_missing_ids(catalogue.view())?;
         let transfer_queue = Queue::open(&base, &lookups, &users, &access, &exchange, &feeds)?;
-        let tallies = tally_wiring::tallies(&base, &quality, &exchange, &examinations);
+        let tallies = tally_wiring::tallies(&base, &registration, &quality, &exchange, &examinations);
         let register = Register::open(&base, &setup.sealing, &tallies)?;
         let overviews = Overviews::new(ledger.clone(), register.clone());
         let monthly_reports = MonthlyReports::new(&base, &users.audit, &register, &overviews);

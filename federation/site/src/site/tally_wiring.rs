@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use super::{Base, ExchangeServices, QualityServices};
+use super::{Base, ExchangeServices, QualityServices, RegistrationServices};
 use crate::features::examinations::Examinations;
 use crate::features::tallies::Tallies;
 
 pub(super) fn tallies(
     base: &Base,
+    registration: &RegistrationServices,
     quality: &QualityServices,
     exchange: &ExchangeServices,
     examinations: &Arc<Examinations>,
@@ -16,6 +17,7 @@ pub(super) fn tallies(
     base.evaluator.today.get_or_init(|| Box::new(move || standards.today().ok()));
     Arc::new(Tallies {
         examinations: examinations.clone(),
+        restore: registration.restore.clone(),
         figures: exchange.consultations.figures.clone(),
         evaluator: base.evaluator.clone(),
         standards: quality.standards.clone(),

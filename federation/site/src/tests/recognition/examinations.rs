@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tessera_policy::{Role, SensitiveMark};
 use tessera_storage::engine::Batch;
+use tessera_storage::memory::MemoryEngine;
 
 use super::*;
 use crate::catalogue::Description;
@@ -381,7 +382,30 @@ fn a_restore_blames_no_doctor_for_a_lost_check_and_leaves_the_total_unknown() {
     world[B].confirm_restrictions();
     scan(&world);
     assert_eq!(counted(&world, B), UNDETERMINED);
-    assert_eq!(world[B].examinations.stated().unwrap()[&(MAY, world[B].site_id())].get(Measure::OtherStudies), None);
+    assert_eq!(stated_total(&world), None);
+}
+
+fn stated_total(world: &World) -> Option<u64> {
+    world[B].examinations.stated().unwrap()[&(MAY, world[B].site_id())].get(Measure::OtherStudies)
+}
+
+#[test]
+fn the_first_tally_after_a_reset_to_a_snapshot_leaves_the_total_unknown() {
+    let mut world = World::with_assessed_study();
+    let snapshot = world[B].host.disk.image();
+    scan(&world);
+    world.restart_with(B, |host| host.disk = MemoryEngine::restore(&snapshot).auto_flush(true));
+    world[B].tallies.send().unwrap();
+    assert_eq!(stated_total(&world), None);
+}
+
+#[test]
+fn the_total_is_unknown_while_the_nodes_old_entries_are_downloaded() {
+    let world = World::with_assessed_study();
+    for (backfill, total) in [(Some(1), None), (None, Some(0))] {
+        world[B].registration.restore.set_backfill_before(backfill).unwrap();
+        assert_eq!(stated_total(&world), total);
+    }
 }
 
 #[test]
@@ -390,7 +414,7 @@ fn a_short_tail_leaves_the_total_unknown_until_its_studies_are_back() {
     let total = |world: &World| {
         world.register(B);
         world[B].count_examinations();
-        world[B].examinations.stated().unwrap()[&(MAY, world[B].site_id())].get(Measure::OtherStudies)
+        stated_total(world)
     };
     let copy = world.copy_of(B);
     copy.ship();

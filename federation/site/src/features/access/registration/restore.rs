@@ -71,6 +71,11 @@ pub struct MissingStudies {
 }
 
 impl MissingStudies {
+    /// False while this node's old entries are still being downloaded, since the scan waits for them.
+    pub(crate) fn can_be_found(store: &Store) -> Result<bool> {
+        Ok(!OWN_ENTRY_BACKFILL.contains(store, &())?)
+    }
+
     pub(crate) fn find(store: &Store, ledger: &Ledger) -> Result<Option<Self>> {
         let is_erased = |it: &Missing| matches!(kernel::erasure::erased_by(ledger.state(), it.index), Ok(Some(_)));
         let missing = MISSING_REGISTRATIONS.select(store, |it| !is_erased(it))?;
@@ -151,7 +156,7 @@ impl RestoreCheck {
     }
 
     /// Scans the newly certified entries for this node's registrations.
-    pub(super) fn scan(&self) -> Result<()> {
+    pub(crate) fn scan(&self) -> Result<()> {
         let (replica, mut state) = (self.ledger.replica(), lock(&self.state));
         let mut from = match state.scanned {
             Some(size) => size,

@@ -169,10 +169,12 @@ impl Examinations {
     ///
     /// A month that may have lost studies in a restore lacks [`Measure::OtherStudies`], since the ledger still has them.
     pub fn stated(&self) -> Result<BTreeMap<(u32, SiteId), Measures>> {
+        let are_gaps_known = MissingStudies::can_be_found(&self.store)?;
         let gaps = self.gaps()?;
         let mut cells = BTreeMap::new();
         for month in self.counted_months()? {
-            let unknown = self.may_be_incomplete(month, &gaps)?.then_some(Measure::OtherStudies);
+            let is_complete = are_gaps_known && !self.may_be_incomplete(month, &gaps)?;
+            let unknown = (!is_complete).then_some(Measure::OtherStudies);
             for site in &self.checks.config.sites {
                 let cell = (month, site.id.clone());
                 let counts = self.site_counts(&cell)?;

@@ -28,6 +28,7 @@ use crate::features::assessment::Standards;
 use crate::features::consultation::CaseFigures;
 use crate::features::examinations::Examinations;
 use crate::features::measures::Measures;
+use crate::features::registration::RestoreCheck;
 use crate::ledger::Ledger;
 use crate::patient_keys::{KeyCount, KeyEvaluator};
 use crate::ports::Runtime;
@@ -52,6 +53,7 @@ fn row_of(rows: &mut Rows, (month, site): (u32, SiteId)) -> &mut Row {
 
 pub struct Tallies {
     pub(crate) examinations: Arc<Examinations>,
+    pub(crate) restore: Arc<RestoreCheck>,
     pub(crate) figures: Arc<CaseFigures>,
     pub(crate) evaluator: Arc<KeyEvaluator>,
     pub(crate) standards: Arc<Standards>,
@@ -78,6 +80,9 @@ impl Tallies {
     pub fn send(&self) -> Result<()> {
         self.figures.read_receipts()?;
         let (header, month) = (self.header()?, self.standards.today()?.month());
+        tracing::debug!(size = header.certified_size, "making the tallies");
+        // The counts are compared with the header's ledger, and only the scan shows which of its studies a reset has lost.
+        self.restore.scan()?;
         let (rows, mut batch, mut rng) = (self.rows(month)?, Batch::new(), self.runtime.rng());
         let mut drafts = self.figures.tally(&mut batch)?;
         for (regulator, sites) in self.audience()? {
