@@ -30,6 +30,9 @@ endif
 # clone. A program that leaves the clone embeds them.
 export TESSERA_CHECKOUT := $(CARGO_TARGET_DIR)/checkout
 install package test-git-install: TESSERA_CHECKOUT :=
+# Where CI is set, cargo turns incremental compilation off, and then reuses none of our crates from other builds.
+export TESSERA_CI ?= $(CI)
+unexport CI
 # The property tests get the same inputs here and in CI.
 export PROPTEST_RNG_SEED ?= 1
 # For every command that compiles.

@@ -67,7 +67,7 @@ def missing_tools() -> dict[str, str]:
 
 
 def check_machine() -> None:
-    if os.environ.get("CI") and (missing := missing_tools()):
+    if os.environ.get("TESSERA_CI") and (missing := missing_tools()):
         sys.exit("\n".join(f"The {tool} tests cannot run: {reason}" for tool, reason in missing.items()))
     folder = tempfile.gettempdir()
     free_mb = shutil.disk_usage(folder).free >> 20

@@ -61,9 +61,15 @@ class Cases(unittest.TestCase):
             with tempfile.TemporaryDirectory() as cache:
                 Path(cache, "state").mkdir()
                 Path(cache, f"state/{tool}-missing").write_text("it is absent\n")
-                environment = os.environ | {"CI": "true", "TESSERA_CACHE": cache}
+                environment = os.environ | {"TESSERA_CI": "true", "TESSERA_CACHE": cache}
                 ran = subprocess.run([suite.__file__, "gate"], cwd=cache, env=environment, capture_output=True)
             self.assertEqual((ran.returncode, ran.stderr.decode()), (1, f"The {tool} tests cannot run: it is absent\n"))
+
+    def test_make_tells_the_suite_about_ci_and_hides_it_from_cargo(self):
+        command = ["make", "--silent", "--eval", "probe: ; @echo $${CI-unset} $$TESSERA_CI", "probe"]
+        environment = {"PATH": os.environ["PATH"], "HOME": os.environ["HOME"], "CI": "true"}
+        printed = subprocess.check_output(command, cwd=Path(__file__).parents[2], env=environment, text=True)
+        self.assertEqual(printed, "unset true\n")
 
 
 unittest.main()
