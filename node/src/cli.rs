@@ -169,7 +169,7 @@ pub enum Command {
     Compression(Compression),
     /// Heal a running node's damaged images from a backup or a continuous copy
     Repair(Repair),
-    /// List the studies to send again after a restore, or write them off
+    /// List the studies to send again after a restore or disk damage, or write them off
     MissingImages(MissingImages),
     /// Show whether the node trusts its clock, or confirm the time
     Clock(Clock),

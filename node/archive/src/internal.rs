@@ -1,5 +1,6 @@
 //! What the node's other crates need. It is no interface, and may change in any release.
 
+use tessera_api::images::MissingImages;
 use tessera_site::catalogue::ObjectRecord;
 use tessera_site::features::reports::Standing;
 use tessera_site::internal::has_withdrawn_finding;
@@ -50,4 +51,9 @@ pub fn reports_to_parse(archive: &Archive, objects: Vec<ObjectRecord>) -> Vec<St
 /// The warning that evicted images cannot be read from this copy, if there is one.
 pub fn read_warning(cold: &Cold, copy: &str) -> Option<Message> {
     cold.read_warning(copy)
+}
+
+/// Like [`Archive::missing_images`], with the studies that damage has made incomplete. Blocks for the disk.
+pub fn images_to_resend(archive: &Archive) -> anyhow::Result<MissingImages> {
+    Ok(archive.images_to_resend()?)
 }

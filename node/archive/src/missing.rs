@@ -31,6 +31,8 @@ const REVIEW_SHARE: u32 = 10;
 
 /// A study's UID, with the copy unless it is the node's own study.
 type Subject = (String, Option<KeptCopy>);
+/// Gets a study and a count of objects, and returns the batch that records their write-off.
+pub(crate) type Audited<'a> = dyn Fn(Option<&str>, usize) -> anyhow::Result<Batch> + 'a;
 
 #[derive(Default)]
 pub(crate) struct State {
@@ -61,13 +63,13 @@ fn hash(object: &ObjectRecord) -> ObjectHash {
     ObjectHash::blake3(object.hash)
 }
 
-fn describe((_, copy): &Subject, missing: &[ObjectRecord], objects: usize) -> Option<IncompleteStudy> {
+pub(crate) fn describe(copy: Option<&KeptCopy>, missing: &[ObjectRecord], objects: usize) -> Option<IncompleteStudy> {
     let ObjectRecord { description, receipt, .. } = missing.iter().max_by_key(|it| it.receipt.received_ms)?.clone();
     let mut it = IncompleteStudy::default();
     (it.study, it.accession, it.received_at) = (description.study, description.accession, receipt.received_ms / 1000);
     (it.site, it.device, it.holder) = (receipt.site, receipt.calling_ae, receipt.fetched_from);
     (it.missing_objects, it.objects) = (missing.len() as u32, objects as u32);
-    it.is_deidentified = copy.as_ref().is_some_and(KeptCopy::is_deidentified);
+    it.is_deidentified = copy.is_some_and(KeptCopy::is_deidentified);
     Some(it)
 }
 
@@ -82,6 +84,7 @@ impl Archive {
         let (view, is_missing) =
             (self.catalogue.view(), |it: &ObjectRecord| self.pixels.is_missing(&hash(it)) != Ok(false));
         Ok(declared::is_incomplete(view, uid)?
+            || self.describe_unreadable(uid)?.is_some()
             || (self.pixels.has_lacking() && catalogue::objects_of(view, uid, None)?.iter().any(is_missing)))
     }
 
@@ -105,6 +108,22 @@ impl Archive {
         let mut it = shown.unwrap_or_default();
         (it.is_searching, it.pending_packs, it.pending_bytes) = (is_searching, pending.packs, pending.bytes);
         it
+    }
+
+    /// As [`Self::missing_images`], with the studies that damage has made incomplete. Blocks for the disk.
+    pub(crate) fn images_to_resend(&self) -> Result<MissingImages, CatalogueError> {
+        let mut missing = self.missing_images();
+        let own = missing.studies.iter().filter(|study| study.holder.is_none() && !study.is_deidentified);
+        let listed = BTreeSet::from_iter(own.map(|study| study.study.clone()));
+        for uid in self.unreadable_uids().iter().filter(|uid| !listed.contains(*uid)) {
+            if let Some(study) = self.describe_unreadable(uid)? {
+                missing.studies.push(study);
+                missing.study_count += 1;
+            }
+        }
+        missing.studies.sort_by_key(|study| Reverse(study.received_at));
+        missing.studies.truncate(LISTED_MAX);
+        Ok(missing)
     }
 
     fn missing_among(&self, objects: Vec<ObjectRecord>) -> anyhow::Result<Vec<ObjectRecord>> {
@@ -178,7 +197,11 @@ impl Archive {
                 missing.iter().try_for_each(|it| self.catalogue.refetch(it))?;
             }
             named.extend(missing.iter().map(hash));
-            shown.studies.extend(describe(subject, &missing, objects).inspect(|_| subjects.push(subject.clone())));
+            let (_, copy) = subject;
+            if let Some(study) = describe(copy.as_ref(), &missing, objects) {
+                shown.studies.push(study);
+                subjects.push(subject.clone());
+            }
         }
         // Those that are still missing were replaced, for example by a resend in another transfer syntax.
         found.named.difference(&named).try_for_each(|it| self.pixels.abandon_missing(it))?;
@@ -197,8 +220,8 @@ impl Archive {
         Ok(())
     }
 
-    /// Gives up the missing objects of one study, or all. `audited` gets a study and a count, and returns the batch
-    /// that records the decision. Blocks for the disk.
+    /// Gives up the missing and unreadable objects of one study, or all. `audited` gets a study and a count, and returns
+    /// the batch that records the decision. Blocks for the disk.
     pub fn write_off_missing(
         &self,
         study: Option<&str>,
@@ -207,9 +230,12 @@ impl Archive {
         self.review_missing()?;
         let found = locked(&self.missing.found);
         let subjects = Vec::from_iter(found.subjects.iter().filter(|(uid, _)| study.is_none_or(|it| it == uid)));
+        let mut damaged = self.unreadable_uids();
+        damaged.retain(|uid| study.is_none_or(|named| named == uid));
         match study {
             Some(uid) => {
-                ensure!(!subjects.is_empty(), message!("`tessera missing-images` does not list the study {uid}"))
+                let is_listed = !subjects.is_empty() || !damaged.is_empty();
+                ensure!(is_listed, message!("`tessera missing-images` does not list the study {uid}"))
             }
             None => {
                 ensure!(found.all.is_some(), message!("the node is still looking for incomplete studies; retry later"))
@@ -228,6 +254,7 @@ impl Archive {
             others.into_iter().try_for_each(|it| self.pixels.abandon_missing(it))?;
         }
         drop(found);
+        self.write_off_unreadable(&damaged, audited)?;
         self.review_missing()?;
         Ok(self.wait_durable(self.catalogue.submit(Batch::new())?)?)
     }

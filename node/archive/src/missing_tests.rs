@@ -1,4 +1,6 @@
-//! An archive whose records are ahead of its packs.
+//! An archive whose records are ahead of its packs, after a restore or through damage.
+
+use std::path::{Path, PathBuf};
 
 use tessera_site::catalogue::copies::{self, CopyState};
 use tessera_site::catalogue::deidentified::{self, CopyKey};
@@ -101,4 +103,79 @@ fn a_variant_without_its_bytes_cannot_replace_a_whole_image() {
     assert!(matches!(release(), Err(Undecided::Unreadable(_))));
     bench.device_sends(&data_set("1.1", "1.1.1", "changed"));
     assert!(release().is_ok());
+}
+
+/// Study 1.1 is whole. The disk has lost one of the two objects of study 1.2, and the only one of study 1.3.
+/// Returns the pack's path and its bytes before the damage.
+fn damaged(damage: fn(&Path, u64)) -> (Bench, PathBuf, Vec<u8>) {
+    let engine = testing::engine();
+    let bench = Bench::default().restart(engine.clone());
+    send(&bench, &["1.1.1", "1.2.1"]);
+    let intact = bench.archive.pixels().durable_end();
+    send(&bench, &["1.2.2", "1.3.1"]);
+    let Bench { archive, runtime, folder } = bench;
+    drop(archive);
+    let path = folder.path().join(format!("packs/{:010}.pack", intact.pack()));
+    let bytes = std::fs::read(&path).expect("a pack");
+    damage(&path, intact.offset());
+    let archive = testing::open(engine, folder.path());
+    archive.find_newest_missing().and_then(|()| archive.find_damaged_studies()).expect("found");
+    (Bench { archive, runtime, folder }, path, bytes)
+}
+
+fn shorten(pack: &Path, bytes: u64) {
+    std::fs::File::options().write(true).open(pack).and_then(|file| file.set_len(bytes)).expect("truncated");
+}
+
+fn delete(pack: &Path, _: u64) {
+    std::fs::remove_file(pack).expect("deleted");
+}
+
+fn to_resend(bench: &Bench) -> Vec<String> {
+    let mut studies = bench.archive.images_to_resend().expect("a list").studies;
+    studies.sort_by(|one, other| one.study.cmp(&other.study));
+    studies
+        .iter()
+        .map(|study| format!("{} lacks {} of {}", study.study, study.missing_objects, study.objects))
+        .collect()
+}
+
+fn write_off(bench: &Bench, study: Option<&str>) -> anyhow::Result<()> {
+    bench.archive.write_off_missing(study, &|_, _| Ok(Batch::new()))
+}
+
+#[test]
+fn a_damaged_study_is_listed_and_shown_as_incomplete_until_it_is_written_off() {
+    let (bench, ..) = damaged(shorten);
+    let viewed = || ["1.1", "1.2", "1.3"].map(|uid| bench.archive.lacks_images(uid).expect("read"));
+    assert_eq!(to_resend(&bench), ["1.2 lacks 1 of 2", "1.3 lacks 1 of 1"]);
+    assert_eq!(viewed(), [false, true, true]);
+    assert!(write_off(&bench, Some("1.1")).is_err());
+    write_off(&bench, Some("1.2")).expect("written off");
+    assert_eq!(to_resend(&bench), ["1.3 lacks 1 of 1"]);
+    write_off(&bench, None).expect("written off");
+    assert_eq!(state(&bench), (0, [false, true, true]));
+    assert_eq!(viewed(), [false, true, true]);
+    assert!(bench.has(&data_set("1.2", "1.2.1", "")));
+    send(&bench, &["1.2.2", "1.3.1"]);
+    assert_eq!(state(&bench), (0, [false; 3]));
+}
+
+#[test]
+fn writing_off_a_deleted_pack_ends_its_warning() {
+    let (bench, ..) = damaged(delete);
+    assert_eq!(to_resend(&bench), ["1.1 lacks 1 of 1", "1.2 lacks 2 of 2", "1.3 lacks 1 of 1"]);
+    write_off(&bench, None).expect("written off");
+    assert_eq!(state(&bench), (0, [true; 3]));
+}
+
+#[test]
+fn images_that_are_back_are_not_written_off() {
+    for damage in [shorten, delete] {
+        let (bench, pack, bytes) = damaged(damage);
+        std::fs::write(pack, bytes).expect("put back");
+        write_off(&bench, None).expect("nothing to write off");
+        assert_eq!(state(&bench), (0, [false; 3]));
+        assert!(bench.has(&data_set("1.3", "1.3.1", "")));
+    }
 }

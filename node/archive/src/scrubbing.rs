@@ -10,6 +10,7 @@ mod census;
 mod database;
 mod names;
 mod round;
+mod unreadable;
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -16,7 +16,7 @@ fn commands() -> [(&'static str, Message); 12] {
         ("restore", message!("bring a dead server's node back, or practise that with --drill")),
         ("standby", message!("set up a second server, and promote it")),
         ("restrictions", message!("check and confirm a restore, so that sharing resumes")),
-        ("missing-images", message!("list the studies to send again after a restore")),
+        ("missing-images", message!("list the studies to send again after a restore or disk damage")),
         ("repair", message!("heal damaged images from the backups and copies")),
     ]
 }

@@ -9,6 +9,7 @@ use tessera_site::message;
 use tessera_site::text::Message;
 use tessera_storage::pixels::{Damage, DamagedPack, ObjectHash, Place};
 
+use super::unreadable::Unreadable;
 use crate::Archive;
 
 /// Damaged places that are compared to notice a change.
@@ -37,6 +38,8 @@ pub(super) struct Findings {
     studies: Vec<(DamagedStudy, Damage)>,
     /// The packs that hold objects of those studies.
     named: BTreeSet<u64>,
+    /// By the UIDs of the node's own studies.
+    pub(super) unreadable: BTreeMap<String, Unreadable>,
 }
 
 impl Archive {
@@ -98,6 +101,7 @@ impl Archive {
             entry.or_insert((DamagedStudy { study, holder, objects: 0, instance }, damage.clone())).0.objects += 1;
             named.insert(damage.place.pack());
         };
+        let mut unreadable: BTreeMap<String, Unreadable> = BTreeMap::new();
         if !lost.is_empty() {
             catalogue::objects_of_hashes(view, &lost.keys().copied().collect(), |object| {
                 let is_evicted = cache::is_object_evicted(view, &object.description, &object.hash).unwrap_or(false);
@@ -105,6 +109,9 @@ impl Archive {
                     return;
                 }
                 add(object, None);
+                if let Some(damage) = lost.get(&object.hash).filter(|damage| Unreadable::is_caused_by(damage)) {
+                    unreadable.entry(object.description.study.clone()).or_default().add(object, damage);
+                }
                 if let Err(error) = self.catalogue().refetch(object) {
                     tracing::warn!(%error, "failed to schedule a damaged object's retrieval from the PACS");
                 }
@@ -113,7 +120,7 @@ impl Archive {
                 copies::objects(view, &copy.id, None)?.iter().for_each(|it| add(it, Some(copy.id.holder.to_string())));
             }
         }
-        Ok(Findings { places: Vec::new(), packs, studies: studies.into_values().collect(), named })
+        Ok(Findings { places: Vec::new(), packs, studies: studies.into_values().collect(), named, unreadable })
     }
 
     /// The warnings about damaged images.

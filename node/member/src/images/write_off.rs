@@ -14,7 +14,7 @@ pub fn write_off(member: &Member, caller: &Caller, call: &WriteOff) -> anyhow::R
     member.archive.write_off_missing(call.study.as_deref(), &|study, objects| {
         let (about, mut batch) =
             (study.map_or(Concerning::Nobody, |it| Concerning::Study(it.to_owned())), Batch::new());
-        let detail = message!("wrote off {objects} objects that a restore lacked: {reason}");
+        let detail = message!("wrote off {objects} lost objects: {reason}");
         audit.stage(&mut batch, caller, Action::ImagesWrittenOff, &about, detail)?;
         Ok(batch)
     })?;

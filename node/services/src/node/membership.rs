@@ -55,7 +55,7 @@ impl LedgerApi for Context {
     }
 
     fn missing_images(&self) -> Result<MissingImages> {
-        let mut missing = self.node.archive.missing_images();
+        let mut missing = tessera_archive::internal::images_to_resend(&self.node.archive)?;
         let lost = self.node.site.registration.restore.missing_studies().map_err(anyhow::Error::from)?;
         missing.lost_study_count = lost.map_or(0, |studies| studies.count as u64);
         missing.lost_studies_warning = self.operations.coded_restore_warning()?;
